@@ -38,7 +38,10 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     /// </summary>
     public override void Load() => Task.Run(LoadAsync).GetAwaiter().GetResult();
 
-    /// <summary>Switches to the application's loggers, unless the client options specify their own.</summary>
+    /// <summary>
+    /// Sends log output to the application's logger factory from here on, unless the client options specify a different
+    /// logger factory.
+    /// </summary>
     public void Offer(ILoggerFactory loggers) => (_options.Loggers as StartupLog)?.ForwardTo(loggers);
 
     /// <summary>Disposes the client, which also ends the watch of the settings.</summary>
@@ -88,8 +91,8 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     }
 
     /// <summary>
-    /// Whether a change is already applied. It compares values, because after a restore a change can have an older
-    /// revision than the one it undoes.
+    /// Whether the current settings already reflect a change. Values are compared, not revisions, because after a
+    /// restore from backup a newer change can have a lower revision than the value that it replaces.
     /// </summary>
     private bool IsApplied(DictionaryChange<string> change) =>
         Data.TryGetValue(SettingMistakes.PathOf(change.Key), out var value)
@@ -101,7 +104,9 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
 
     private async Task FollowAsync()
     {
-        Activity.Current = null; // The watch outlives the trace that loaded the settings.
+        // Detach from the current trace, because the watch runs for much longer than the operation that loaded the
+        // settings.
+        Activity.Current = null;
         try
         {
             var settings = _settings ??= await OpenWhenAvailableAsync().ConfigureAwait(false);
@@ -143,7 +148,8 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
                 {
                     refusal = e.Message;
 
-                    // Log each new refusal, because unlike an outage it will not go away by itself.
+                    // Log when the cluster refuses the request with a new error message. Unlike an outage, a refusal
+                    // will not go away without intervention.
                     _logger.SettingsAway(_prefix, refusal);
                 }
 

@@ -62,13 +62,14 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     /// <summary>Users, roles and permissions.</summary>
     public AuthClient Auth { get; }
 
-    /// <summary>Quotas of prefixes and users, and what they use.</summary>
+    /// <summary>Manages the quotas of key prefixes and users, and reports their usage.</summary>
     public QuotaClient Quotas { get; }
 
     /// <summary>
-    /// Fires when a response shows that the cluster was restored from a backup or replaced. Revisions read before then
-    /// cannot be compared with later ones, and writes may have been undone. Get the token before reading data that you
-    /// cache: after it has fired, the property returns a new token. An idle client detects the event at its next call.
+    /// A token that is cancelled when a response shows that the cluster was restored from a backup or replaced.
+    /// Revisions read before that cannot be compared with later revisions, and writes may have been undone. Get the
+    /// token before reading data that you cache, because after a cancellation this property returns a new token. An
+    /// idle client detects the replacement only at its next call.
     /// </summary>
     public CancellationToken ClusterReplaced => _invoker.History.Now.Replaced;
 
@@ -84,7 +85,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     internal bool IsClosing => _invoker.Closing.IsCancellationRequested;
 
     /// <summary>
-    /// Whether the client is being disposed after <see cref="LeaveLocksToExpire"/>, as when a host's stop times out.
+    /// Whether the client is being disposed and <see cref="LeaveLocksToExpire"/> was called first, which happens when
+    /// the shutdown of a .NET host times out.
     /// </summary>
     internal bool IsClosingLate => IsClosing && _leases.LeavesLocks;
 
@@ -234,9 +236,10 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     internal KvorumUnavailableException TimedOut(string message) => _invoker.TimedOut(message);
 
     /// <summary>
-    /// Reads a range in key order at one revision. The first page is a unary read, and only it has a count. The rest of
-    /// the range is streamed. If the stream breaks, the next page is a unary read again, followed by a new stream. Once
-    /// a stream has delivered nothing, only unary reads are used.
+    /// Reads a range page by page, in key order and at one revision. The first page is read with a unary RPC, and is
+    /// the only page that includes the total key count. The rest of the range is read with a streaming RPC. If the
+    /// stream breaks, one page is read with a unary RPC, and then a new stream is opened. If a stream ends without
+    /// delivering anything, all remaining pages are read with unary RPCs.
     /// </summary>
     internal async IAsyncEnumerable<KeyPage> PagesAsync(
         KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken cancel)
@@ -247,8 +250,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         options = options with { OnData = options.OnData ?? (static () => { }) };
         while (true)
         {
-            // Request the page without a count, because a node applies its lower size limit for scans only to such
-            // pages.
+            // Request the page without the total key count. A node has a lower response size limit for the pages of a
+            // scan, but applies it only to requests that skip the count.
             var uncounted = options with { Limit = Math.Min(left, ScanPageMax), SkipsCount = true };
             var page = await ListAsync(range, uncounted, cancel).ConfigureAwait(false);
             var needsCount = page.HasMore && !options.SkipsCount;
@@ -272,8 +275,9 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
                 continue;
             }
 
-            // Check with a cheap read that the cluster was not replaced while the caller processed the page. The stream
-            // cannot show this in time, because only its last message has a header with the cluster id.
+            // Before streaming the remaining keys, make a cheap read to check that the cluster was not replaced while
+            // the caller was processing the page. The stream itself would reveal that too late, because only its last
+            // message has a header with the cluster id.
             await CountAsync(KeyRange.Of(range.From), options, cancel).ConfigureAwait(false);
             RequireSameCluster();
             mayStream = false;
@@ -338,7 +342,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             // The node has not reached the revision yet.
         }
 
-        request.Serializable = false; // The node lags; a linearizable read sees every acknowledged revision.
+        // The node is behind the required revision. Retry as a linearizable read, which sees every acknowledged write.
+        request.Serializable = false;
         var newest = await _invoker.ReadAsync(method, request, options?.Timeout, cancel, options?.OnData)
             .ConfigureAwait(false);
         return newest.Header.Revision >= (options?.Consistency.RevisionMin ?? 0)

@@ -3,7 +3,10 @@ namespace Kvorum.Raft;
 /// <summary>Decides how many commands a follower sends in one <see cref="ForwardProposals"/> message.</summary>
 internal static class ForwardBatch
 {
-    /// <summary>Counts the leading commands that fit in the limit. The first always counts, even if larger.</summary>
+    /// <summary>
+    /// Returns how many commands from the start of the list fit in <c>bytesMax</c>. The first command is always
+    /// included, even if it exceeds the limit on its own.
+    /// </summary>
     public static int CountFitting(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int bytesMax)
     {
         var count = 1;

@@ -1,12 +1,15 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Proposals, the entry point of every write. A leader appends them to its log (paper §5.3), from where they are
-/// replicated. A follower forwards them to the leader instead of redirecting the client.
+/// Handles proposals; every write enters Raft as a proposal. A leader appends proposals to its log and replicates them
+/// (Raft paper, §5.3). A follower forwards them to the leader instead of redirecting the client.
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>Payload bytes in one <see cref="ForwardProposals"/>, unless a single command is larger.</summary>
+    /// <summary>
+    /// The maximum payload of one <see cref="ForwardProposals"/> message, in bytes. A single larger command is sent
+    /// alone.
+    /// </summary>
     internal const int ForwardBytesMax = 1024 * 1024;
 
     /// <summary>
@@ -100,8 +103,8 @@ public sealed partial class RaftNode
     {
         if (_lead is { } lead)
         {
-            // Ignore duplicates. A message from another term is also ignored, because it could be an undetectable
-            // duplicate.
+            // Ignore a duplicate message. Also ignore a message from another term, because this leader cannot tell
+            // whether such a message is a duplicate.
             if (forward.Term == _term && lead.Forwards.IsFirst(forward))
             {
                 Take(lead, forward, hasSpace);
@@ -109,9 +112,10 @@ public sealed partial class RaftNode
         }
         else if (forward.Term == _term && _votedFor != _options.Node)
         {
-            // Reply that nothing was proposed, which is certain only if this node was never leader of the sender's
-            // term. A former leader may have accepted an earlier copy of this message, even before a restart. If it
-            // cannot rule that out, it stays silent, and the sender waits until the leader changes.
+            // This node did not vote for itself in the sender's term, so it was never that term's leader and can safely
+            // reply that nothing was proposed. A node that was the leader may have accepted an earlier copy of this
+            // message, even before a restart. Such a node does not reply unless it can rule that out, and the sender
+            // then waits until the leader changes.
             Reply(forward, null);
         }
         else if (forward.Term == _lastLedTerm && _formerForwards?.IsFirst(forward) == true)

@@ -1,13 +1,16 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Peer addresses, which the paper takes as given. This part computes the nodes that the host's transport must connect
-/// to. It also exchanges membership notices, so that a node with an outdated log learns of new addresses or of its own
-/// removal.
+/// Manages peer addresses, which the Raft paper does not cover. This part of the class computes the nodes that the
+/// host's transport must connect to. It also sends and handles <c>MembershipNotice</c> messages, which tell a node with
+/// an outdated log about new addresses or about its own removal.
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>The number of notices that a removed node is sent, one per heartbeat interval.</summary>
+    /// <summary>
+    /// How many <c>MembershipNotice</c> messages are sent to a removed node to tell it of its removal, at one per
+    /// heartbeat interval.
+    /// </summary>
     internal const int RemovalNoticesMax = 20;
 
     private readonly List<DepartingPeer> _departingPeers = [];
@@ -18,12 +21,16 @@ public sealed partial class RaftNode
     /// </summary>
     private readonly List<MemberRecord> _candidates = [];
 
-    /// <summary>The newest membership received in a notice, kept until this log has committed it.</summary>
+    /// <summary>
+    /// The newest membership received in a <c>MembershipNotice</c>. It is kept until that membership is committed in
+    /// this node's own log.
+    /// </summary>
     private (LogIndex Index, Membership Membership)? _notice;
 
     /// <summary>
-    /// The nodes that the host should connect to: members, nodes whose removal is uncommitted or still being announced,
-    /// and nodes known only from a membership notice or a vote request. Each change creates a new list instance.
+    /// The nodes that the host should connect to. These are the members, removed nodes whose removal is not yet
+    /// committed or who are still being told of it, and nodes known only from a <c>MembershipNotice</c> or a vote
+    /// request. The list is replaced by a new instance whenever it changes.
     /// </summary>
     public IReadOnlyList<MemberRecord> Reachable { get; private set; } = [];
 
@@ -55,9 +62,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Once a leader is known, discards the addresses that the other members announced as candidates and uses those in
-    /// the log again. A losing candidate may have taken its address from an entry that has since been overwritten, and
-    /// would be unreachable at that address.
+    /// Called once a leader is known. For every member except the leader, discards the address that the member sent in
+    /// a vote request, so that the address in the log is used again. A candidate that lost the election may have taken
+    /// its address from a log entry that has since been overwritten, and would not be reachable at that address.
     /// </summary>
     private void RevertToLoggedAddresses(NodeId leader)
     {
@@ -80,7 +87,8 @@ public sealed partial class RaftNode
 
         foreach (var member in _memberships.Committed.Members)
         {
-            // Stay connected until a removal is committed: a leader needs replies to commit its own removal.
+            // Stay connected to a member until its removal is committed. If the member is the leader, it needs this
+            // node's replies to commit its own removal.
             AddMissing(nodes, member);
         }
 
@@ -112,10 +120,10 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Returns the member's record with the address to connect to. A leader keeps using the old address until the
-    /// change of address is committed, since the commit may need that member's acknowledgement. Other nodes use the
-    /// newest address, because only a leader that has committed an entry of its term knows exactly which entries are
-    /// committed.
+    /// Returns the member's record with the address to connect to. When a member's address changes, the leader keeps
+    /// using the old address until the change is committed, because the commit may need that member's acknowledgement.
+    /// This applies only to a leader that has committed an entry of its own term, since only such a node knows exactly
+    /// which entries are committed. All other nodes use the newest address.
     /// </summary>
     private MemberRecord WithAddress(MemberRecord member) =>
         _lead is { } lead && _commit >= lead.TermStart && _memberships.Committed.Find(member.Node) is { } settled
@@ -131,7 +139,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Periodically sends the committed membership to a silent peer, which may not know this leader or its address.
+    /// Periodically sends the committed membership to a peer that is not responding, because the peer may not know this
+    /// leader or the leader's address.
     /// </summary>
     private void NotifySilentPeer(PeerProgress peer)
     {

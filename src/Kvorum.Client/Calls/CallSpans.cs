@@ -53,8 +53,9 @@ internal static class CallSpans
     }
 
     /// <summary>
-    /// Adds W3C Trace Context headers for the call's span or, if the call has none, for the application's current span
-    /// if that is recorded. Baggage is not sent, because it is the application's own data.
+    /// Adds W3C Trace Context headers to a request. The headers refer to the call's own span. If the call has no span,
+    /// they refer to the application's current span, provided that it is sampled. Baggage is not sent, because it is
+    /// the application's own data.
     /// </summary>
     public static void Propagate(HttpRequestMessage request)
     {
@@ -68,8 +69,9 @@ internal static class CallSpans
         }
         else if (BackgroundCalls.IsUntraced)
         {
-            // Send an unsampled parent, so that the node does not trace this background call. A node starts its own
-            // trace for a request without a parent, but by default follows the parent's sampling decision.
+            // Send a traceparent that is marked as not sampled, so that the node does not trace this background call.
+            // By default the node follows the sampling decision in that header, whereas without the header it would
+            // start a trace of its own.
             request.Headers.TryAddWithoutValidation(
                 TraceHeaders.Parent, $"00-{ActivityTraceId.CreateRandom()}-{ActivitySpanId.CreateRandom()}-00");
         }

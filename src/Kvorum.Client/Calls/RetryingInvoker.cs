@@ -38,7 +38,9 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     /// <summary>Fires when the client's disposal begins.</summary>
     public CancellationToken Closing => _closing.Token;
 
-    /// <summary>Fires at the end of the client's disposal, when it stops waiting for the cluster.</summary>
+    /// <summary>
+    /// Cancelled at the end of the client's disposal, when the client stops waiting for the cluster to respond.
+    /// </summary>
     public CancellationToken Closed => _closed.Token;
 
     public TimeProvider Time => options.Time;
@@ -48,26 +50,37 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     public ClusterHistory History { get; } = new(options.Loggers.CreateLogger("Kvorum.Client"));
 
     /// <summary>Makes a read-only call.</summary>
-    /// <param name="onData">Is called as data arrives. If set, the timeout excludes the time of transfers.</param>
+    /// <param name="onData">
+    /// Called whenever response data arrives. If it is set, time spent transferring data does not count towards the
+    /// timeout.
+    /// </param>
     public Task<TResponse> ReadAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel,
         Action? onData = null)
         where TResponse : class, IMessage<TResponse> =>
         RunAsync(method, request, isWrite: false, isStamped: false, ClockOf(timeout, onData), Closing, cancel);
 
-    /// <summary>Makes a write with a session stamp, so that it takes effect once despite retries.</summary>
+    /// <summary>
+    /// Sends a write with a session id and sequence number, so that it takes effect only once even if it is retried.
+    /// </summary>
     public Task<TResponse> WriteAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse> =>
         RunAsync(method, request, isWrite: true, isStamped: true, ClockOf(timeout), Closing, cancel);
 
-    /// <summary>Makes an idempotent write, which needs no session stamp.</summary>
+    /// <summary>
+    /// Sends an idempotent write. It carries no session id or sequence number, because retries need not be
+    /// deduplicated.
+    /// </summary>
     public Task<TResponse> RepeatableAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse> =>
         RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), Closing, cancel);
 
-    /// <summary>Makes an idempotent write that continues while the client is being disposed.</summary>
+    /// <summary>
+    /// Sends an idempotent write. Unlike other calls, it is not cancelled when disposal of the client begins, only when
+    /// the client has finally closed.
+    /// </summary>
     public Task<TResponse> UntilClosedAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout)
         where TResponse : class, IMessage<TResponse> =>
@@ -94,7 +107,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         }
     }
 
-    /// <summary>Creates the exception for a caller that stops waiting, with the latest attempts' errors.</summary>
+    /// <summary>
+    /// Creates the exception to throw when a caller gives up waiting. Its message includes the errors from the most
+    /// recent failed attempts, if any.
+    /// </summary>
     public KvorumUnavailableException TimedOut(string message) => _failing?.Unavailable(message) ?? new(message);
 
     /// <summary>Cancels all calls except those made with <see cref="UntilClosedAsync"/>.</summary>
@@ -113,7 +129,8 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     {
         return code switch
         {
-            // This case comes first, because its message quotes a prefix or name that may resemble another error.
+            // Check for a quota error first. Its message quotes a key prefix or user name, which could contain the text
+            // that the cases below look for.
             _ when CausesOf(detail) is FailureCauses.QuotaExceeded and var cause => Rejected(code, detail, cause),
             GrpcStatusCode.OutOfRange when Has("compacted") => new KvorumCompactedException(compactedRevision: null),
             GrpcStatusCode.ResourceExhausted when detail.StartsWith(GrpcFraming.TooLarge, StringComparison.Ordinal) =>
@@ -239,9 +256,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     }
 
     /// <summary>
-    /// Opens a session with an empty transaction, and returns the stamp for its first real write. That write therefore
-    /// does not have sequence number 1, so if the cluster evicts the session, it refuses a retry of the write instead
-    /// of opening the session anew and applying the write twice.
+    /// Opens a client session by sending an empty transaction as sequence number 1, and returns the session id and
+    /// sequence number for the first real write. A real write must not have number 1, because that number opens a
+    /// session: if the cluster evicted the session, a retry would open it again and apply the write twice. A retry with
+    /// a higher number is refused instead.
     /// </summary>
     private async Task<SessionStamp> OpenSessionAsync(Call call)
     {
@@ -261,8 +279,9 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         var endpoints = await Pool.EndpointsAsync(call.Clock.Limit, call.Cancel).ConfigureAwait(false);
         call.Begin(endpoints, Pool.Preferred);
 
-        // Read the highest seen revision before the first attempt. A deduplicated retry returns the first attempt's
-        // revision, which would look like a rollback if compared with a later value.
+        // Capture the highest revision seen so far once, before the first attempt, and check every response against it.
+        // A deduplicated retry returns the revision of the first attempt. Compared with a revision seen since then,
+        // that would look as if the cluster had been rolled back.
         var sent = History.Now;
         while (true)
         {
@@ -294,8 +313,9 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
             }
             else if (attempt.Problem.StartsWith(KvorumMetadata.UnknownSession, StringComparison.Ordinal))
             {
-                // The cluster has evicted this idle session, and therefore the older ones in the pool too. An earlier
-                // attempt with an unknown outcome may have been applied before the eviction.
+                // The cluster has evicted this idle session, so it has also evicted the older sessions in the pool;
+                // discard them all. Retry in a new session only if no earlier attempt may have been applied, because
+                // the new session could not deduplicate the write.
                 _sessions.Clear();
                 call.Stamp = !call.Failover.MayBeApplied
                     ? await OpenSessionAsync(call).ConfigureAwait(false)
@@ -308,9 +328,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
                     _sessions.Return(stamp);
                 }
 
-                // Some refusals of a retry do not prove that an earlier attempt was not applied. Free space and
-                // permissions may have changed in between. A session does not recognize a retry after authentication
-                // was enabled or disabled. Changes to users and roles use no session.
+                // If an earlier attempt may have been applied, some refusals of the retry do not prove that the write
+                // had no effect, so report the outcome as unknown. Free space or permissions may have changed between
+                // the attempts. The server does not recognize a retry if authentication was enabled or disabled in
+                // between. Changes to users and roles are not deduplicated at all.
                 var refusal = Refusal(attempt.Code, attempt.Problem);
                 var isInconclusive = attempt.Code is GrpcStatusCode.ResourceExhausted
                     || refusal is KvorumRefusedException { IsAccessError: true }
@@ -355,11 +376,14 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     }
 
     /// <summary>
-    /// Checks that an endpoint reads session stamps before a write that may have been applied is sent again: a Kvorum
-    /// node rejects sequence number 0, whereas etcd ignores it and would apply the write twice.
+    /// Checks that an endpoint deduplicates retries, before a write that may already have been applied is sent to it
+    /// again. The check sends an invalid session stamp (the session id and sequence number that identify a write). A
+    /// Kvorum node rejects the invalid stamp. etcd ignores stamps, and so would apply the write twice.
     /// </summary>
-    /// <returns>False if the endpoint failed.</returns>
-    /// <exception cref="KvorumOutcomeUnknownException">The endpoint ignores stamps, or refuses the caller.</exception>
+    /// <returns>False if the endpoint failed to respond to the check.</returns>
+    /// <exception cref="KvorumOutcomeUnknownException">
+    /// The endpoint ignores session stamps, or refuses the caller.
+    /// </exception>
     private async Task<bool> DeduplicatesAsync(Call call, FailoverStep step)
     {
         var endpoint = call.Endpoints[step.Endpoint];
@@ -381,8 +405,8 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     }
 
     /// <summary>
-    /// Returns an attempt's timeout. A write to etcd gets all the remaining time, because it cannot be retried safely
-    /// after a timeout.
+    /// Returns the timeout of an attempt. If the server is etcd, a write gets all of the call's remaining time: etcd
+    /// does not deduplicate retries, so a write that times out cannot be retried safely.
     /// </summary>
     private static TimeSpan LimitOf(Call call, FailoverStep step)
     {
@@ -391,7 +415,9 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         return isLastAttempt || left < step.Limit ? left : step.Limit;
     }
 
-    /// <summary>The next attempt, after any pause; throws once the call has timed out.</summary>
+    /// <summary>
+    /// Waits for any back-off delay and returns the next attempt to make. Throws if the call has timed out.
+    /// </summary>
     private async ValueTask<FailoverStep> NextAsync(Call call)
     {
         if (call.IsOver)
@@ -448,8 +474,8 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         {
             call.IsOver = true;
 
-            // Start the next call at the next endpoint. Otherwise calls with a short timeout would always time out on
-            // this one, and never try the others.
+            // Make the next call start with the next endpoint. Otherwise calls with a short timeout would always time
+            // out on this endpoint, and never try the others.
             Pool.Prefer(endpoint + 1);
         }
     }
@@ -477,7 +503,9 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
 
         public Activity? Span { get; init; }
 
-        /// <summary>The write for which this call opens a session.</summary>
+        /// <summary>
+        /// If this call opens a client session on behalf of a write, the write's call; otherwise null.
+        /// </summary>
         public Call? Parent { get; init; }
 
         /// <summary>The endpoint of the last attempt.</summary>
@@ -492,7 +520,9 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
 
         public CancellationToken Cancel => cancel;
 
-        /// <summary>The stamp that deduplicates retries; null for an idempotent call.</summary>
+        /// <summary>
+        /// The session id and sequence number with which the cluster deduplicates retries; null for an idempotent call.
+        /// </summary>
         public SessionStamp? Stamp { get; set; }
 
         public Failover Failover { get; private set; } = new(1, clock.Limit);
@@ -506,12 +536,14 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
 
         public void Failed(int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes, bool isTimedOut)
         {
-            // A server that is not a node may also just drop the connection, so keep the earlier diagnosis.
+            // Keep an earlier NotANode cause if this failure has no known cause: a server that is not a Kvorum node may
+            // simply drop the connection.
             var known = _problems[endpoint].Causes;
             var isKnown = known is FailureCauses.NotANode && causes is FailureCauses.None;
 
-            // Do not let a timeout replace a persistent cause. The last attempt may have timed out just before the same
-            // error arrived again, especially because a node delays repeated refusals.
+            // If this attempt timed out, keep an earlier failure cause that is likely to persist, because it is more
+            // informative. The attempt may have timed out just before the same error would have arrived again,
+            // especially as a node delays its response when it refuses requests repeatedly.
             var isLasting = known is FailureCauses.QuotaExceeded or FailureCauses.NotANode
                 or FailureCauses.UntrustedIssuer or FailureCauses.NodeDidNotStart;
             if (!(isTimedOut && isLasting))

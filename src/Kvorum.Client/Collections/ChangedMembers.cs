@@ -5,8 +5,8 @@ using System.Text.Json;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Finds the members of a value that differ after a serialization round trip. It compares all members, including those
-/// that the check for lost data assumes to be restored.
+/// Finds the members of a value that differ after a serialization round trip. Unlike <c>JsonCheck</c>, which skips the
+/// members that it assumes deserialization restores, this class compares all members.
 /// </summary>
 internal static class ChangedMembers
 {
@@ -29,8 +29,9 @@ internal static class ChangedMembers
         var copies = copy.Reads.ToLookup(read => read.Name, read => read.ComputedFrom);
         var names = owners.Concat(copies).Select(member => member.Key).ToHashSet();
 
-        // Skip a computed property if its object's private fields were restored. It can then differ only because it
-        // depends on the clock, on ignored members, or on members that are compared themselves.
+        // Do not compare a computed property if the private fields of its object survived the round trip. Any
+        // difference in the property then comes from the clock, from ignored members, or from other members, which are
+        // compared separately.
         var exempt = names.Where(name => owners[name].Zip(copies[name], HaveSamePrivateState).All(isSame => isSame))
             .Concat(value.OmittedFields).Concat(copy.OmittedFields).ToHashSet();
         var changed = Differences(value, copy, names, exempt);

@@ -14,7 +14,10 @@ internal sealed record DictionarySnapshot<TValue>(
         0, ImmutableDictionary.Create<string, StoredValue<TValue>>(StringComparer.Ordinal),
         ImmutableDictionary.Create<string, UnreadableValue>(StringComparer.Ordinal));
 
-    /// <summary>Fires when the cluster that <see cref="Revision"/> belongs to was restored or replaced.</summary>
+    /// <summary>
+    /// Cancelled when the cluster from which this snapshot was read has been restored from a backup or replaced, so
+    /// that <see cref="Revision"/> cannot be compared with its revisions.
+    /// </summary>
     public CancellationToken Replaced { get; init; }
 
     /// <summary>Returns the changes from an earlier snapshot to this one, in revision order.</summary>

@@ -65,7 +65,10 @@ public sealed partial class DistributedDictionary<TValue>
         _client.Options.Time.GetElapsedTime(Volatile.Read(ref _refreshedAt)) >= _policy.Interval
         || Volatile.Read(ref _mustShow) > Revision || _copy.Snapshot.Replaced.IsCancellationRequested;
 
-    /// <summary>Watches the cluster only until the local copy has caught up. Calls must not overlap.</summary>
+    /// <summary>
+    /// Refreshes the local copy once: starts a watch, waits until the copy has caught up with the cluster, and stops
+    /// the watch. Must not be called concurrently.
+    /// </summary>
     private async Task RefreshOnceAsync(CancellationToken cancel)
     {
         var began = _client.Options.Time.GetTimestamp();
@@ -82,7 +85,8 @@ public sealed partial class DistributedDictionary<TValue>
             await following.ConfigureAwait(false);
         }
 
-        // Clear the pending revision: this dictionary's last write is now in the copy, unless a restore has undone it.
+        // Reset _mustShow, the revision of this dictionary's last write, unless another write has raised it since. The
+        // local copy now includes that write, or else a restore from backup has undone it.
         Interlocked.CompareExchange(ref _mustShow, 0, mustShow);
         Volatile.Write(ref _refreshedAt, began);
     }
@@ -101,10 +105,12 @@ public sealed partial class DistributedDictionary<TValue>
     }
 
     /// <summary>
-    /// Ensures that this dictionary's reads see its write at the given revision, unless the copy is frozen.
+    /// Ensures that later reads of this dictionary see the write that it made at <c>revision</c>. Does nothing if the
+    /// refresh policy never updates the local copy automatically.
     /// </summary>
     /// <param name="hasEvent">
-    /// Whether the write certainly changed this dictionary, so that the watch delivers an event.
+    /// True if the write is known to have changed a key of this dictionary, so that the watch will deliver an event for
+    /// it.
     /// </param>
     private async Task MakeVisibleAsync(long revision, bool hasEvent, CancellationToken cancel)
     {
@@ -114,7 +120,8 @@ public sealed partial class DistributedDictionary<TValue>
                 .ConfigureAwait(false);
             if (!isShown)
             {
-                _client.Logger.WriteNotShown(Name, revision); // The write succeeded, so do not fail.
+                // The local copy does not show the write yet. Only log this, because the write itself succeeded.
+                _client.Logger.WriteNotShown(Name, revision);
             }
         }
         else if (_policy.Kind is RefreshKind.AtMostEvery)

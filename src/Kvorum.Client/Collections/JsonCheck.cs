@@ -4,26 +4,29 @@ using System.Text.Json;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Detects data that a JSON round trip loses, by comparing the serialization of a value with that of its deserialized
-/// copy.
+/// Detects data that a JSON round trip would lose. It serializes a value, deserializes the JSON into a copy, serializes
+/// the copy, and compares the two serializations.
 /// </summary>
 /// <remarks>
-/// It compares only the members that deserialization may fail to restore (see <see cref="JsonRisk"/>), and the recorded
-/// state that the JSON does not contain.
+/// Only two things are compared: the members that deserialization may fail to restore (see <see cref="JsonRisk"/>), and
+/// any state that is absent from the JSON but was noted in the <c>JsonRecording</c> during serialization.
 /// </remarks>
 internal static class JsonCheck
 {
     public const string Changed = "comes back changed. Give it a public setter or a constructor parameter, use a "
         + "type that JSON restores, or mark it [JsonIgnore].";
 
-    /// <returns>The first loss, with a remedy; null if none was found, or the copy cannot be recorded.</returns>
+    /// <returns>
+    /// A message that describes the first lost data and how to fix the type. Null if no loss was found, or if
+    /// <c>recordCopy</c> returns null.
+    /// </returns>
     public static string? FindLoss(JsonRecording value, Func<JsonRecording?> recordCopy)
     {
         var risks = value.Risks;
         var isAtRisk = value.Notes.Count > 0 || risks.Values.Any(risk => risk is not JsonRisk.Computed);
 
-        // Serialize the copy twice, and ignore anything that also differs between those two runs. Such a member changes
-        // by itself, for example because it reads the clock.
+        // Serialize the deserialized copy twice, and ignore any member that differs between those two serializations.
+        // Such a member changes by itself, for example because it reads the clock.
         return isAtRisk && recordCopy() is { } copy && Differences(value, copy, risks) is [_, ..] losses
             && recordCopy() is { } again
             ? losses.Except(Differences(copy, again, risks)).FirstOrDefault()
@@ -96,8 +99,8 @@ internal static class JsonCheck
 }
 
 /// <summary>
-/// How a member may be changed by a JSON round trip, which decides how it is compared. If several members have the same
-/// JSON name, the highest value applies.
+/// The way in which a JSON round trip may change a member, which determines how the member is compared. If several
+/// members have the same JSON name, the highest of their enum values is used.
 /// </summary>
 internal enum JsonRisk
 {
@@ -106,7 +109,8 @@ internal enum JsonRisk
     Content,
 
     /// <summary>
-    /// The member contains a stack, which a round trip reverses, so the order of its items is compared too.
+    /// The member contains a stack, so the order of its items is compared too, because a JSON round trip reverses a
+    /// stack.
     /// </summary>
     Order,
 

@@ -13,7 +13,9 @@ namespace Kvorum.Client;
 public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
     where TValue : notnull
 {
-    /// <param name="type">From a source-generated context, such as <c>ShopJson.Default.Price</c>.</param>
+    /// <param name="type">
+    /// The type's metadata from a source-generated <c>JsonSerializerContext</c>, such as <c>ShopJson.Default.Price</c>.
+    /// </param>
     public JsonValueSerializer(JsonTypeInfo<TValue> type) => Json = ExactJson<TValue>.Of(type);
 
     /// <summary>Creates a serializer that uses reflection.</summary>

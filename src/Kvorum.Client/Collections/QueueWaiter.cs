@@ -1,26 +1,29 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// Lets one idle consumer wait for an item, using a single watch and no stored keys. A node wakes the waiting consumers
-/// one at a time, by ending their watches. etcd and releases up to 0.4 instead send every change to all of them. With
-/// those servers, a consumer that has lost a race backs off for a random time, and ignores items that other consumers
-/// take meanwhile.
+/// Lets one idle consumer wait for a queue item, using a single watch and without writing any keys. A Kvorum node wakes
+/// waiting consumers one at a time, by ending their watches. etcd and Kvorum releases up to 0.4 instead send every
+/// change to all consumers, which then race for each item. With those servers, a consumer that has lost a race backs
+/// off for a random time, and ignores items that other consumers take during that time.
 /// </summary>
 internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
 {
     public static readonly TimeSpan BackoffMax = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The maximum wait before the queue is read again. A retry delay that is timed by the clock expires without a
-    /// watch event, and the last read may have missed such an item.
+    /// The maximum time to wait before reading the queue again. An item whose retry delay ends at a clock time becomes
+    /// available without causing a watch event, and the last read of the queue may not have seen that item.
     /// </summary>
     public static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(30);
 
-    /// <summary>The polling interval of a consumer whose quota allows no watcher.</summary>
+    /// <summary>
+    /// How often a consumer polls the queue if its user's quota does not allow it to create a watcher.
+    /// </summary>
     private static readonly TimeSpan PollPause = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Whether this consumer has seen an available item. If it waits again, it has lost the race for that item.
+    /// Whether this consumer has already been woken because an item became available. If the consumer then has to wait
+    /// again, another consumer took that item first.
     /// </summary>
     private bool _hasRaced;
 

@@ -17,7 +17,7 @@ internal static class LockClaim
     [
         ("account", Known(() => Environment.UserName)),
         ("host", Known(() => Environment.MachineName)),
-        // The command line is not used, because it may contain secrets.
+        // Use the program's name and not its command line, which may contain secrets.
         ("process", Known(() => AppDomain.CurrentDomain.FriendlyName)),
     ];
 

@@ -6,12 +6,12 @@ namespace Kvorum.Client;
 /// </summary>
 internal sealed class WaitLimit : IDisposable
 {
-    /// <summary>The longest delay of the framework's timers.</summary>
+    /// <summary>The longest delay that .NET timers support.</summary>
     private static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(uint.MaxValue - 1);
 
     /// <summary>
-    /// Twice the time of one attempt on a distant cluster, because <see cref="Failover"/> gives the first of several
-    /// endpoints at most half of the timeout.
+    /// The minimum request timeout. It is twice the time that one attempt needs on a high-latency cluster, because when
+    /// there are several endpoints, <see cref="Failover"/> allows the first attempt at most half of the timeout.
     /// </summary>
     private static readonly TimeSpan RequestTimeoutMin = 2 * Failover.DistantAttempt;
 
@@ -29,8 +29,8 @@ internal sealed class WaitLimit : IDisposable
         _beganAt = options.Time.GetTimestamp();
         _over = new CancellationTokenSource(wait, options.Time);
 
-        // Allow extra time for the first request, which may have to connect and log in. Even a client that was used
-        // before may have had its idle connection closed.
+        // Allow extra time for the first request, which may have to connect and log in. This also applies to a client
+        // that has been used before, because its idle connection may have been closed.
         var first = options.WaitGrace > Failover.DistantAttempt ? options.WaitGrace : Failover.DistantAttempt;
         _givenUp = new CancellationTokenSource(DelayOf(TimeSpan.Zero, first), options.Time);
     }
@@ -39,17 +39,22 @@ internal sealed class WaitLimit : IDisposable
     public CancellationToken Over => _over.Token;
 
     /// <summary>
-    /// Fires when the caller must return without waiting for requests in flight. It never fires for a zero wait, which
-    /// the client's timeout limits. Nor does it fire in the command-line tool, which cannot clean up in the background.
+    /// Cancelled when the caller must return even though requests are still in flight. It is never cancelled if the
+    /// wait time is zero, because the client's timeout then limits the single attempt. It is also never cancelled in
+    /// the command-line tool, which exits after the wait and so cannot clean up in the background.
     /// </summary>
     public CancellationToken GivenUp => _givenUp.Token;
 
-    /// <summary>Whether <see cref="GivenUp"/> can fire before a request has tried every endpoint.</summary>
+    /// <summary>
+    /// Whether the wait is shorter than the client's timeout, so that <see cref="GivenUp"/> can be cancelled before a
+    /// request has tried every endpoint.
+    /// </summary>
     public bool IsShort => _wait > TimeSpan.Zero && _wait < _options.Timeout && _options.WaitsThroughOutages;
 
     /// <summary>
-    /// The timeout of the next request; null to use the client's. It is shortened to fit the remaining wait, and each
-    /// endpoint gets only a share of it, so one unresponsive node cannot use up the wait.
+    /// The timeout for the next request, or null to use the client's default timeout. The timeout is shortened to fit
+    /// the remaining wait. Each endpoint gets only a share of the timeout, so one unresponsive node cannot use up the
+    /// whole wait.
     /// </summary>
     public TimeSpan? RequestTimeout
     {
@@ -63,13 +68,14 @@ internal sealed class WaitLimit : IDisposable
     }
 
     /// <summary>
-    /// Restarts the grace period after a response, so that even a short wait can acquire a free lock over a slow link.
+    /// Called after each response, to postpone <c>GivenUp</c> until at least <c>WaitGrace</c> from now. This lets even
+    /// a short wait acquire a free lock over a slow link.
     /// </summary>
     public void OnResponse() => _givenUp.CancelAfter(DelayOf(TimeSpan.Zero, _options.WaitGrace));
 
     /// <summary>
-    /// Shortens the grace period once another contender is known to hold the lock. Reporting a timeout is then correct
-    /// even if the final check gets no response.
+    /// Called when another client is known to hold the lock. It shortens the grace period for requests in flight,
+    /// because reporting a timeout is then correct even if the final check of the lock gets no response.
     /// </summary>
     public void OnHeld() => _givenUp.CancelAfter(DelayOf(_options.WaitGrace / 4, _options.WaitGrace / 4));
 

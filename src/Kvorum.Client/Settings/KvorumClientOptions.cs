@@ -50,9 +50,9 @@ public sealed record KvorumClientOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>
-    /// Makes collections throw <see cref="ArgumentException"/> for a value in which any member would change in a
-    /// serialization round trip. By default, a change in a computed or settable property only logs one warning per type
-    /// and member.
+    /// If true, a collection throws <see cref="ArgumentException"/> when it is given a value in which any member would
+    /// change after being serialized and deserialized. If false (the default), a change in a computed or settable
+    /// property is allowed, and one warning is logged per type and member.
     /// </summary>
     public bool RefusesChangedValues { get; init; }
 
@@ -67,7 +67,7 @@ public sealed record KvorumClientOptions
     /// <summary>A fixed token, in place of a login.</summary>
     internal string? Token { get; init; }
 
-    /// <summary>Limits the TCP and TLS handshakes; null for <see cref="PingInterval"/>.</summary>
+    /// <summary>The timeout for the TCP and TLS handshakes. If null, <see cref="PingInterval"/> is used.</summary>
     internal TimeSpan? ConnectTimeout { get; init; }
 
     /// <summary>
@@ -76,8 +76,8 @@ public sealed record KvorumClientOptions
     internal Func<Uri, Exception, CancellationToken, Task<string?>>? Diagnose { get; init; }
 
     /// <summary>
-    /// Decides from a call's age whether it should fail early. It is consulted only once <see cref="Diagnose"/> has
-    /// found a cause for every endpoint.
+    /// A callback that is given the time since a call started, and returns true if the call should fail before its
+    /// timeout. It is invoked only after <see cref="Diagnose"/> has found why each of the endpoints is failing.
     /// </summary>
     internal Func<TimeSpan, bool>? GivesUpAfter { get; init; }
 
@@ -88,9 +88,9 @@ public sealed record KvorumClientOptions
     internal bool WaitsThroughOutages { get; init; } = true;
 
     /// <summary>
-    /// How long to wait for requests in flight after a wait for a lock or queue item has timed out or was cancelled. It
-    /// is longer in the command-line tool, which exits afterwards and so cannot remove its waiter's key in the
-    /// background.
+    /// How long to wait for requests that are still in flight after a wait for a lock or queue item has timed out or
+    /// been cancelled. The time is longer in the command-line tool: the tool exits afterwards, so it cannot later
+    /// delete, in the background, the key with which it queued for the lock.
     /// </summary>
     internal TimeSpan WaitGrace
     {
@@ -98,7 +98,10 @@ public sealed record KvorumClientOptions
         init;
     }
 
-    /// <summary>How long disposing the client waits for its revocations, in real time.</summary>
+    /// <summary>
+    /// How long disposing the client waits for its leases to be revoked. It is measured in real time, not by
+    /// <c>Time</c>.
+    /// </summary>
     internal TimeSpan DisposalWait { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>Looks up the addresses of a <c>dns+</c> endpoint.</summary>
@@ -155,9 +158,9 @@ public sealed record KvorumClientOptions
     };
 
     /// <summary>
-    /// Selects the URLs advertised by a member to which the password may be sent. A plaintext URL is allowed only if a
-    /// configured endpoint is plaintext too. A loopback URL is allowed only if a configured endpoint is local, because
-    /// a remote member's loopback URL would reach whatever listens on this machine.
+    /// Filters a member's advertised URLs down to those to which it is safe to send the password. A plaintext URL is
+    /// allowed only if a configured endpoint is plaintext too. A loopback URL is allowed only if a configured endpoint
+    /// is local, because a remote member's loopback URL would reach whatever is listening on this machine.
     /// </summary>
     internal Uri[] SafeAmong(Uri[] advertised)
     {

@@ -14,7 +14,10 @@ internal sealed partial record PointInTime(long? Revision = null, long? Time = n
     public const string Forms = "a revision, or a time such as '10m ago', '14:30', '2030-01-02 14:30:05+01:00' or "
         + "@UNIX-SECONDS";
 
-    /// <summary>Unix seconds in the year 9999. Larger numbers after '@' are read as milliseconds.</summary>
+    /// <summary>
+    /// The largest number after '@' that is read as Unix seconds; it is a time in the year 9999. Larger numbers are
+    /// read as milliseconds.
+    /// </summary>
     private const long SecondsMax = 253_402_000_000;
 
     private static readonly string[] FileNameFormats = ["yyyyMMdd'T'HHmmss'Z'", "yyyyMMdd'T'HHmmssfff'Z'"];

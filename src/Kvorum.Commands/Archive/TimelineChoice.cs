@@ -3,15 +3,19 @@ using Kvorum.Server.Archive;
 namespace Kvorum.Commands.Archive;
 
 /// <summary>
-/// Decides from file names whether a timeline can be chosen automatically, or the operator must name one.
+/// Decides whether the timeline to restore (one cluster's continuous history in a backup archive) can be chosen
+/// automatically or must be named by the operator. The decision uses only the archive's file names.
 /// </summary>
 internal static class TimelineChoice
 {
-    /// <summary>Whether a cluster began without the data of an earlier timeline, as after a lost disk.</summary>
+    /// <summary>
+    /// Whether the timeline <c>later</c> started from an empty store instead of continuing from the data of the
+    /// timeline <c>earlier</c>. This happens, for example, when a node restarts after losing its disk.
+    /// </summary>
     public static bool IsRestartAfter(this Survey later, Survey earlier)
     {
-        // A log entry raises the revision by at most one. So a revision above the log index shows that the later
-        // cluster was restored from existing data.
+        // Each log entry increments the revision by at most one. So if the later timeline's first revision is higher
+        // than its log index, its cluster did not start empty: it was restored from existing data.
         var first = later.Periods is [var period, ..] ? period.Start : later.Last;
         return earlier.Timeline.Created < later.Timeline.Created && first is not null
             && earlier.Last is { Revision: > 1 } last && (ulong)first.Revision <= first.Last
@@ -19,10 +23,11 @@ internal static class TimelineChoice
     }
 
     /// <summary>
-    /// Throws if the user must choose the timeline, because a time alone does not identify a cluster. That is the case
-    /// if the chosen timeline began without the data of an earlier one, or if timelines overlap.
+    /// Throws if the requested point in time does not identify a single cluster's history (timeline), so that the user
+    /// must name the timeline. This is the case if the chosen timeline started from an empty store instead of
+    /// continuing an earlier timeline, or if timelines overlap in time.
     /// </summary>
-    /// <exception cref="ArchiveException">Another timeline could be meant.</exception>
+    /// <exception cref="ArchiveException">The user may have meant a timeline other than <c>chosen</c>.</exception>
     public static void RequireSuccessor(Survey chosen, IReadOnlyList<Survey> surveys, PointInTime moment)
     {
         Survey[] begun = [.. surveys.Where(one => one == chosen || !(one.Timeline.Created > moment.Time))];
@@ -33,8 +38,8 @@ internal static class TimelineChoice
                 + "restarted on an empty disk", begun);
         }
 
-        // Overlaps between other timelines of the same cluster are tolerated, because a rolling change of the archive
-        // key causes them.
+        // Allow two timelines to overlap in time if they belong to the same cluster and neither is the chosen timeline.
+        // Such overlaps occur when the archive's encryption key is changed one node at a time.
         if (begun.Any(one => begun.Any(other => Overlap(one, other)
             && (one == chosen || one.Timeline.ClusterId != other.Timeline.ClusterId))))
         {

@@ -4,8 +4,9 @@ using Kvorum.Server;
 namespace Kvorum.Commands.Auth;
 
 /// <summary>
-/// Proves write access to data directories by writing a file with a random token's hash into each. For a minute, the
-/// nodes in those directories authenticate that token as root. Disposing deletes the files.
+/// Proves that the user can write to nodes' data directories. It generates a random token and writes a file with the
+/// token's hash into each directory. For one minute, the nodes that use those directories accept the token as root's.
+/// Disposing this object deletes the files.
 /// </summary>
 internal sealed class DirectoryProof : IDisposable
 {
@@ -18,7 +19,7 @@ internal sealed class DirectoryProof : IDisposable
         _paths = [.. dataDirs.Select(dataDir => Path.Combine(dataDir, RecoveryToken.FileName))];
         foreach (var path in _paths)
         {
-            // Make the file readable for all, because the node may run as another user.
+            // Make the file readable by all users, because the node may run as a different user from this command.
             NewFile.Write(path, RecoveryToken.DigestOf(Token), NewFile.Public);
         }
     }

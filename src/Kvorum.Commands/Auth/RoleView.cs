@@ -13,7 +13,7 @@ internal sealed record RoleView(string Name, IReadOnlyList<RolePermission> Permi
         .DefaultIfEmpty($"{Name}, none");
 
     /// <summary>
-    /// Fetches a role's permissions. The role root always has full access, even if it was never added.
+    /// Fetches a role's permissions. The "root" role always has full access, even if nobody has created it.
     /// </summary>
     public static async Task<RoleView> ReadAsync(AuthClient auth, string role, CancellationToken cancel) =>
         new(role, role == AuthClient.Root

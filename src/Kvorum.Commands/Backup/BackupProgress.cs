@@ -20,7 +20,8 @@ internal sealed class BackupProgress : IProgress<EtcdSnapshotProgress>, IProgres
             : $"{SizeText.Of(Volatile.Read(ref _done))} of {SizeText.Of(Volatile.Read(ref _total))}");
 
     /// <summary>
-    /// Reports read progress. The reader counts each byte twice, so the values are halved to match the file size.
+    /// Reports the progress of reading an etcd snapshot. <c>EtcdSnapshotProgress</c> counts every byte of the file
+    /// twice, so both values are halved to match the file size.
     /// </summary>
     public void Report(EtcdSnapshotProgress value) =>
         Report(new SnapshotProgress(value.BytesDone / 2, value.BytesTotal / 2));

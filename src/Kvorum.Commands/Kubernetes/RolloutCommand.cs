@@ -38,7 +38,8 @@ internal static class RolloutCommand
                 var set = await api.GetStatefulSetAsync(name, cancel).ConfigureAwait(false)
                     ?? throw new HttpRequestException($"There is no StatefulSet {name}.");
 
-                // Release the update strategy field, in case an earlier attempt changed it and was then interrupted.
+                // If an earlier attempt changed the update strategy and was then interrupted, Kubernetes still lists
+                // this program as the manager of that field. Remove this program from managedFields.
                 await api.DisownAsync(set, cancel).ConfigureAwait(false);
                 var step = RolloutStep.Of(set) ?? await FromPodsAsync(api, set, cancel).ConfigureAwait(false);
                 if (step is RolloutStep.Done && until is not null

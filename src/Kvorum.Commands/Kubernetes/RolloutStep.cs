@@ -41,9 +41,9 @@ internal abstract record RolloutStep
                 : new Wait("the removal of the restore values, because a restore cannot replace a running cluster");
         }
 
-        // Use OnDelete only while a pod is being replaced, because it makes Kubernetes recreate every deleted pod from
-        // the new template. Until a pod is ready on that template, a pod that something else deletes must return with
-        // the old one.
+        // Use the OnDelete update strategy only while a pod is being replaced. With OnDelete, Kubernetes recreates
+        // every deleted pod from the new template. But until some pod has become ready with the new template, a pod
+        // that is deleted by anything other than this rollout must be recreated from the old template.
         var step = Next(set, pods, updated, outdated);
         var isAwaitingPod = updated.Any(pod => pod.IsReady)
             ? pods.Any(pod => pod is null or { IsTerminating: true })
@@ -62,8 +62,9 @@ internal abstract record RolloutStep
         var isOnTrial = (updated.Length > 0 || pods.Any(IsReturning)) && !updated.Any(pod => pod.IsReady);
         var isMajorityReady = pods.Count(pod => pod is { IsReady: true }) > pods.Length / 2;
 
-        // Normally no further pod gets the new template until one is ready on it. But no pod can be ready without a
-        // majority, so allow more replacements if the outdated pods cannot form one.
+        // Normally, no more pods are switched to the new template until one pod has become ready with it. But no pod
+        // can become ready while the cluster lacks a majority. So allow more replacements if the pods on the old
+        // template cannot form a majority.
         var mayWidenTrial = updated.Any(pod => pod.HasStarted)
             && (updated.Length > pods.Length / 2 || !outdated.Any(pod => pod.MayWork));
 
@@ -82,8 +83,8 @@ internal abstract record RolloutStep
                 : string.Join(", ", missing));
         }
 
-        // Also compute availability from the pods. The controller's own count can be minutes late, because it backs off
-        // while it fails to update adopted pods.
+        // Compute availability from the pods as well as from the StatefulSet's status. The status can be minutes out of
+        // date, because the StatefulSet controller backs off while it is failing to update pods that it has adopted.
         var readyMin = TimeSpan.FromSeconds((int?)set["spec"]?["minReadySeconds"] ?? 0);
         var isAvailable =
             (int?)set["status"]?["replicas"] == pods.Length && pods.All(pod => pod?.Unchanged >= readyMin);
@@ -104,9 +105,10 @@ internal abstract record RolloutStep
         && (int?)set["status"]?["availableReplicas"] == ReplicasOf(set);
 
     /// <summary>
-    /// Whether the template requests a new restore, which would be skipped because the cluster is serving. The chart
-    /// refuses such a change, but its check does not work in a rollback or with 'helm template', which cannot see the
-    /// cluster. Only the end of the arguments is compared, because a webhook may have prepended a wrapper.
+    /// Whether the pod template requests a new restore from backup, which would be skipped because the cluster is
+    /// already running. The Helm chart rejects such a change, but its check does not work in a rollback or with 'helm
+    /// template', which cannot see the cluster. The template's restore arguments are compared only with the end of the
+    /// pod's arguments, because an admission webhook may have prepended a wrapper command.
     /// </summary>
     private static bool WouldSkipRestore(JsonNode set, MemberPod serving) =>
         RestoreOf(set["spec"]?["template"]) is { } requested && (RestoreOf(serving.Json) is { } done
@@ -130,7 +132,8 @@ internal abstract record RolloutStep
     public sealed record SetStrategy(bool IsOnDelete) : RolloutStep;
 
     /// <summary>
-    /// Deletes a pod that the quorum does not need. It is not evicted, because the disruption budget might refuse that.
+    /// Deletes a pod that the quorum does not need. The pod is deleted directly, because the PodDisruptionBudget might
+    /// refuse an eviction.
     /// </summary>
     public sealed record Delete(JsonNode Pod) : RolloutStep;
 

@@ -119,7 +119,7 @@ internal static class LabCommand
         {
             var sends = parsed.GetRequiredValue(from);
             var hears = parsed.GetRequiredValue(to);
-            var much = amount?.Of(parsed.GetRequiredValue(number!)); // The argument exists if amount does.
+            var much = amount?.Of(parsed.GetRequiredValue(number!)); // number is not null whenever amount is not null.
             var needsAll = sends == Everybody || hears == Everybody;
             var all = needsAll ? await NamesAsync(lab, cancel).ConfigureAwait(false) : [];
             var spec = new JsonObject
@@ -138,7 +138,7 @@ internal static class LabCommand
         var number = amount?.Argument();
         return Fault(kind, description, [nodes, number], (parsed, lab, duration, cancel) =>
         {
-            var much = amount?.Of(parsed.GetRequiredValue(number!)); // The argument exists if amount does.
+            var much = amount?.Of(parsed.GetRequiredValue(number!)); // number is not null whenever amount is not null.
             var spec = new JsonObject { ["kind"] = kind, ["nodes"] = NamesOf(parsed.GetRequiredValue(nodes)).ToJson() };
             return BeginAsync(lab, duration, spec.WithOptional("amount", much), cancel);
         });

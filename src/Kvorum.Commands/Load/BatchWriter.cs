@@ -56,9 +56,9 @@ internal sealed class BatchWriter(KvorumClient cluster, CancellationToken cancel
     private static Step PutOf(ExportEntry entry) => Step.Put(entry.Key, entry.Value);
 
     /// <summary>
-    /// Commits a batch. If the node refuses it, nothing was written, so each half is committed separately. Splitting
-    /// works around a low --max-txn-ops or a key that occurs twice. It also isolates the entry that lacks a permission
-    /// or exceeds a quota.
+    /// Commits a batch as one transaction. If the node refuses the transaction, nothing was written, so the batch is
+    /// split and each half is committed separately. Splitting makes the load succeed if --max-txn-ops is low or a key
+    /// occurs twice in the batch. It also narrows a permission or quota error down to the entry that causes it.
     /// </summary>
     private async Task CommitAsync(List<ExportEntry> batch)
     {

@@ -82,8 +82,8 @@ internal sealed record ExportEntry(long Number, long Line)
     /// </summary>
     private void CheckFields(JsonElement json, ExportFormat format)
     {
-        // Require "flags" as proof that Consul wrote the array. Otherwise the plain values of a handwritten array would
-        // be decoded as base64.
+        // Require the "flags" field, which Consul always writes, to confirm that this is a Consul export. Otherwise a
+        // handwritten JSON array would be mistaken for one, and its plain-text values decoded as base64.
         if (format is ExportFormat.Consul && !json.TryGetProperty("flags", out _))
         {
             throw Error("expected \"flags\", as 'consul kv export' writes. Put plain text in {\"items\": [...]}.");

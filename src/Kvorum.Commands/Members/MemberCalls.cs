@@ -26,7 +26,8 @@ internal sealed class MemberCalls(KvorumClient cluster)
     }
 
     /// <summary>
-    /// Fetches the membership without a quorum, from the first endpoint that responds; null if none does.
+    /// Fetches the member list from the first endpoint that responds, using a local read that needs no quorum. Returns
+    /// null if no endpoint responds.
     /// </summary>
     public async Task<(MembersReport Report, byte[] Body)?> ListLocallyAsync(CancellationToken cancel)
     {
@@ -87,8 +88,8 @@ internal sealed class MemberCalls(KvorumClient cluster)
         ChangeText.Plan(body) is { } plan ? $"{Environment.NewLine}The result would have been: {plan}" : "";
 
     /// <summary>
-    /// Fetches the membership again from the leader, which alone knows the members' lag. Falls back to the given
-    /// response.
+    /// Fetches the member list again from the leader, because only the leader knows each member's replication lag. If
+    /// the leader cannot be asked, returns the member list in <c>response</c>.
     /// </summary>
     private async Task<(MembersReport Report, byte[] Body)> FromLeaderAsync(
         RestResponse response, CancellationToken cancel)
@@ -110,7 +111,8 @@ internal sealed class MemberCalls(KvorumClient cluster)
             .ConfigureAwait(false);
         return fromLeader ?? (report, response.Body);
 
-        // Verify who responds: from this machine, an advertised URL may lead to another cluster or program.
+        // Check that the response comes from this cluster's leader. When used from this machine, the leader's
+        // advertised URL may reach a different cluster or an unrelated program.
         async Task<(MembersReport, byte[])?> AskAsync(Uri url, CancellationToken stop)
         {
             try

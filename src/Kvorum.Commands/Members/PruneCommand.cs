@@ -33,7 +33,8 @@ internal static class PruneCommand
             var removed = Plan(report, unwanted);
             var isDryRun = parsed.GetValue(dryRun);
 
-            // Skip non-members without failing, because repeated runs and the Helm chart name nodes that are gone.
+            // Skip names that are not members, without failing. A repeated run of the command, or the Helm chart, may
+            // name nodes that have already been removed.
             string[] skipped = [.. unwanted.Except(removed)];
             if (skipped.Length > 0)
             {
@@ -46,7 +47,8 @@ internal static class PruneCommand
                 report = await RemoveAsync(calls, removed, done, cancel).ConfigureAwait(false);
             }
 
-            // Wait for a change that is still in progress: an interrupted earlier run may have begun the last removal.
+            // If a membership change is still in progress, wait for it. An earlier run of this command may have started
+            // the last removal and then been interrupted.
             if (!isDryRun && report.ChangeInProgress is true)
             {
                 await new MemberWait(calls, WaitLimit).ForRemovalAsync(unwanted[^1], cancel).ConfigureAwait(false);

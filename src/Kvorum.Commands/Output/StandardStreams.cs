@@ -43,7 +43,8 @@ internal static partial class StandardStreams
 
     /// <summary>Returns whether Enter was pressed since the last call, and discards the typed input.</summary>
     /// <remarks>
-    /// On Unix it avoids Console.ReadKey, which needs a terminal mode that is lost when a job moves to the background.
+    /// On Unix this does not use Console.ReadKey, because that depends on a terminal mode which is lost when the shell
+    /// moves the process to the background.
     /// </remarks>
     public static bool WasEnterPressed()
     {

@@ -29,8 +29,9 @@ internal static class ForeignOptions
     ];
 
     /// <returns>
-    /// The etcdctl options that a user might pass to this command. Commands that store a value get only those of their
-    /// etcdctl counterpart; other commands get all.
+    /// The etcdctl options that a user might pass to this command by mistake. For a command that stores a value, these
+    /// are only the options of the corresponding etcdctl command. For any other command, they are all of etcdctl's
+    /// options.
     /// </returns>
     public static IReadOnlyList<string> EtcdctlFor(string? command) => command switch
     {

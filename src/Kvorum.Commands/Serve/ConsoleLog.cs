@@ -56,7 +56,7 @@ internal sealed class ConsoleLoggerFactory : ILoggerFactory
         }
         catch (InvalidOperationException)
         {
-            // The log has just been closed, so the line counts as dropped.
+            // The log has just been closed, so count the line as dropped.
         }
 
         Interlocked.Increment(ref _dropped);
@@ -94,7 +94,7 @@ internal sealed class ConsoleLoggerFactory : ILoggerFactory
                 }
                 catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
                 {
-                    // The reader is gone or the file is full; the node goes on without this output.
+                    // The pipe's reader has exited or the disk is full. Keep the node running without this log output.
                 }
             }
         }

@@ -15,7 +15,8 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
     public IReadOnlyList<(string Name, Dictionary<string, GivenSetting> Settings)> Nodes { get; private set; } = [];
 
     /// <param name="above">
-    /// The settings from flags and variables. A name among them selects one of the file's nodes.
+    /// The settings from command-line flags and environment variables, which take precedence over the file. If they
+    /// include a node name, it selects that node's entry in the file's 'nodes' section.
     /// </param>
     public void ReadInto(Dictionary<string, GivenSetting> given, IReadOnlyDictionary<string, GivenSetting> above)
     {
@@ -29,8 +30,9 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
                 ReadNodes([.. entries[true].Select(entry => entry.Value)], given, above);
             }
         }
-        catch (Exception e) when (e is FormatException or InvalidOperationException) // The latter: invalid UTF-16.
+        catch (Exception e) when (e is FormatException or InvalidOperationException)
         {
+            // InvalidOperationException is thrown for invalid UTF-16.
             errors.Add($"--config-file: {e.Message} (file {UserInputText.Quote(path)})");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
@@ -163,7 +165,8 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         var name = NameOf(key);
         if (IsSection(name))
         {
-            // An invalid section is always an error, because it may be meant to restrict access.
+            // Report an invalid section as an error even in an etcd file, where other mistakes are only warnings. The
+            // section may be meant to restrict access, so ignoring it would be unsafe.
             errors.AddRange(value.IsEmpty ? [] : [$"--config-file: '{key}' in {location} has an unsupported value"]);
         }
         else if (EtcdFlagTable.KeyOf(name) is not { } setting || setting == ServeSettingsTable.ConfigFile

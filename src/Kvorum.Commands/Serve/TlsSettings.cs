@@ -5,7 +5,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>The TLS rows of <see cref="ServeSettingsTable"/>.</summary>
+/// <summary>The TLS-related settings in <see cref="ServeSettingsTable"/>.</summary>
 internal static partial class TlsSettings
 {
     private delegate ServerOptions Change(ServerOptions options, Func<TlsFiles, TlsFiles> change);

@@ -143,8 +143,11 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
         _ => Suggestion.Nearest(name, Verbs.SelectMany(verb => verb.Aliases.Prepend(verb.Name))),
     } is { } meant ? $" Did you mean '{meant}'?" : "";
 
-    /// <summary>Removes <see cref="Option"/> from the words, unless too few arguments would remain.</summary>
-    /// <returns>The option's value, its name if it takes none, or null if it is absent.</returns>
+    /// <summary>
+    /// Removes the command's <see cref="Option"/> and its value from <c>words</c>, unless fewer than
+    /// <c>ArgumentsMin</c> words would remain.
+    /// </summary>
+    /// <returns>The option's value, or the option's name if it takes no value. Null if nothing was removed.</returns>
     public string? TakeOption(List<CommandWord> words)
     {
         var parts = Option?.Split(' ') ?? [""];

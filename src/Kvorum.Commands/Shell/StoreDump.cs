@@ -21,7 +21,8 @@ internal sealed record StoreDump(IReadOnlyList<NodeCopy> Copies, IReadOnlyList<D
         NodeCopy[] found = [.. copies.Where(copy => copy.Page is not null)];
         KeyPage[] pages = [.. found.Select(copy => copy.Page).OfType<KeyPage>()];
 
-        // Stop at the lowest last key of any truncated page, because that node's later keys were not read.
+        // If some nodes returned only a partial page, show keys only up to the lowest last key of those pages. Later
+        // keys were not read from every node, so they cannot be compared.
         var cut = pages.Where(page => page is { HasMore: true, Items.Count: > 0 });
         Bytes[] ends = [.. cut.Select(page => page.Items[^1].Key)];
         var values = new SortedDictionary<Bytes, Bytes?[]>();

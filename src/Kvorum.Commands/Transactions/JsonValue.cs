@@ -45,7 +45,9 @@ internal sealed record JsonValue(
     /// <summary>Returns the object member with the given name; null if there is none.</summary>
     public JsonValue? Find(string name) => Members.FirstOrDefault(member => member.Name == name).Value;
 
-    /// <summary>Throws unless this is an object that has only these members, each at most once.</summary>
+    /// <summary>
+    /// Throws unless this value is a JSON object whose property names are all in <c>names</c>, with no duplicates.
+    /// </summary>
     public JsonValue WithOnly(params ReadOnlySpan<string> names)
     {
         var list = string.Join(", ", names);

@@ -70,8 +70,8 @@ internal sealed class LatencyHistogram
     }
 
     /// <summary>
-    /// Maps a duration to its bucket. Small values have a bucket each, and every higher power of two is split into
-    /// equal steps.
+    /// Returns the index of a duration's bucket. Each value below <c>Steps</c> nanoseconds has its own bucket. Above
+    /// that, each range from one power of two to the next is split into <c>Steps</c> equal buckets.
     /// </summary>
     private static int BucketOf(long nanoseconds)
     {

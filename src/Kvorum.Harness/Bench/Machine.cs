@@ -14,7 +14,8 @@ internal static class Machine
             + $"{(GCSettings.IsServerGC ? "server" : "workstation")} collector");
 
     /// <summary>
-    /// Names a directory's file system. On an in-memory one, syncs are free and the results are meaningless.
+    /// Returns the type of a directory's file system. On an in-memory file system, syncs cost nothing, so benchmark
+    /// results are meaningless.
     /// </summary>
     public static string FileSystem(string directory)
     {

@@ -37,8 +37,8 @@ internal static class SimScenarios
 
         try
         {
-            // Only titles and comments contain non-ASCII characters, so a file saved in a legacy code page still gives
-            // the same plan.
+            // A file saved in a legacy code page still parses to the same plan, because non-ASCII characters can occur
+            // only in titles and comments.
             var bytes = SavedText.ToUtf8(SavedText.ReadBytes(nameOrFile, FileBytesMax));
             var plan = ScenarioText.Parse(Encoding.UTF8.GetString(bytes.Span).ReplaceLineEndings("\n")).Plan;
             MutantCatalog.SwitchOn(plan.Settings.Mutant);

@@ -1,6 +1,8 @@
 namespace Kvorum.Harness.Verify;
 
-/// <summary>A kind of event that a run verifies, and the minimum count required to pass.</summary>
+/// <summary>
+/// A kind of event that a verification run checks, and how many such events the run must see in order to pass.
+/// </summary>
 internal sealed record Coverage(string Name, int Min)
 {
     public static readonly Coverage GrpcOperations = new("gRPC operations", 50);
@@ -19,7 +21,7 @@ internal sealed record Coverage(string Name, int Min)
     ];
 
     /// <summary>
-    /// Lists the coverage requirements that a run has missed. A single one makes the run inconclusive.
+    /// Lists the coverage requirements that a run has not met. If there are any, the run is inconclusive.
     /// </summary>
     public static IEnumerable<string> Gaps(VerifySettings settings, RunStatistics statistics)
     {

@@ -27,7 +27,8 @@ public sealed record AuthChange(AuthAction Action) : Command
     public string Role { get; init; } = "";
 
     /// <summary>
-    /// A bcrypt hash. A user added without a password can never get one, except root, so that access can be recovered.
+    /// The bcrypt hash of the password. A user that was added without a password cannot be given one later. The
+    /// exception is root, so that access to the cluster can always be recovered.
     /// </summary>
     public string? PasswordHash { get; init; }
 

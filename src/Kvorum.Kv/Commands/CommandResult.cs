@@ -13,9 +13,10 @@ namespace Kvorum.Kv;
 public readonly record struct CommandResult(CommandStatus Status, long Revision, long Count = 0, object? Detail = null)
 {
     /// <summary>
-    /// Whether rows are missing from the detail although the command was applied. This happens when a retry's original
-    /// result exceeded <see cref="KvLimits.RecordedDetailBytesMax"/>, or when the rows outgrew the response limit after
-    /// the proposal. A transaction's <see cref="TxnResult.Succeeded"/> is still reported.
+    /// True if the command was applied but <c>Detail</c> lacks the key-value rows that it should return. This happens
+    /// on a retry whose original result was larger than <see cref="KvLimits.RecordedDetailBytesMax"/>, and so was not
+    /// recorded in full. It also happens if the rows grew beyond the response size limit after the command was
+    /// proposed. A transaction's <see cref="TxnResult.Succeeded"/> is still reported.
     /// </summary>
     public bool IsDetailDropped { get; init; }
 }

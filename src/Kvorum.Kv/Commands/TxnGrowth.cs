@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Checks a transaction's net effect against all prefix quotas before it runs. Using the net effect lets it move a key
-/// within a prefix whose quota is full.
+/// Checks, before a transaction runs, that its net change in keys and bytes fits every prefix quota. Because only the
+/// net change counts, a transaction can move a key within a prefix whose quota is full.
 /// </summary>
 internal sealed class TxnGrowth(KvTransaction kv)
 {
@@ -26,7 +26,7 @@ internal sealed class TxnGrowth(KvTransaction kv)
 
     public void AddDelete(DeleteRange delete) => _deletes.Add(delete.Key, delete.RangeEnd);
 
-    /// <returns>Null if the transaction fits.</returns>
+    /// <returns>The prefix quota violation that the transaction would cause; null if there is none.</returns>
     public QuotaExcess? Check()
     {
         // Skip keys that are also deleted: a nested transaction may delete a key that an earlier one put.

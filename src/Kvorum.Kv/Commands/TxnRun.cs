@@ -5,7 +5,7 @@ namespace Kvorum.Kv;
 /// <summary>How a transaction reads a range.</summary>
 internal enum RangePlan
 {
-    /// <summary>Scans the entire range in the newest state.</summary>
+    /// <summary>Scans the entire range at the latest revision.</summary>
     Scan,
 
     /// <summary>Reads from a view. Used at an old revision, and in a read-only transaction.</summary>
@@ -15,13 +15,15 @@ internal enum RangePlan
     Count,
 
     /// <summary>
-    /// Scans the newest state only up to the query's limit, and takes the total from <see cref="RangeCounts"/>.
+    /// Scans the latest state in ascending key order, and stops at the query's limit. The total number of keys comes
+    /// from <see cref="RangeCounts"/>.
     /// </summary>
     Forward,
 
     /// <summary>
-    /// Like <see cref="Forward"/>, but in descending order. Only a view can scan backward, so the transaction must not
-    /// have written to the range yet.
+    /// Like <see cref="Forward"/>, but in descending order. Only an engine view can scan backward, and a view does not
+    /// include the transaction's own writes. So this plan requires that the transaction has not yet written to the
+    /// range.
     /// </summary>
     Backward,
 }
@@ -39,7 +41,10 @@ internal enum RangePlan
 /// <param name="writer">The writable form of that state while a log entry is applied; null for a read-only run.</param>
 internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
 {
-    /// <summary>Which branch each transaction takes, in the order in which they are reached.</summary>
+    /// <summary>
+    /// For this transaction and each nested one, in the order in which they are reached: whether its comparisons
+    /// succeeded, which selects the branch to run.
+    /// </summary>
     private readonly List<bool> _path = [];
 
     private readonly TxnGrowth? _growth = writer is { Quotas.State.Prefixes.Count: > 0 } ? new(writer) : null;
@@ -56,10 +61,13 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
 
     private int _pathPosition;
 
-    /// <summary>The number of leases that the puts checked so far will grant.</summary>
+    /// <summary>The number of leases that will be created by the put operations validated so far.</summary>
     private int _grants;
 
-    /// <summary>The number of the sender's existing leases that the new leases replace.</summary>
+    /// <summary>
+    /// The number of the requesting user's existing leases that will be replaced by the new leases counted in
+    /// <c>_grants</c>.
+    /// </summary>
     private int _replaced;
 
     /// <summary>
@@ -185,7 +193,8 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             return status;
         }
 
-        var delete = operation.DeleteRange!; // The decoder sets exactly one part, and only this one is left.
+        // The decoder sets exactly one of the operation's properties, and all the others were handled above.
+        var delete = operation.DeleteRange!;
         _growth?.AddDelete(delete);
         _work?.AddDelete(delete, _written);
         _written?.Add(delete.Key, delete.RangeEnd);
@@ -199,7 +208,8 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             return CommandStatus.FutureRevision;
         }
 
-        // As in etcd, a negative revision counts as compacted here, although a standalone read treats it as the newest.
+        // As in etcd, a negative revision inside a transaction is reported as compacted, although a read outside a
+        // transaction treats it as the latest revision.
         if (range.AtRevision != 0 && range.AtRevision < kv.CompactedRevision)
         {
             return CommandStatus.Compacted;
@@ -208,7 +218,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
         var plan = PlanOf(range);
         if (plan is RangePlan.View or RangePlan.Backward)
         {
-            kv.OpenHistory(); // The view must be opened before the first write.
+            kv.OpenHistory(); // Open the view now, because it must be opened before the transaction's first write.
         }
 
         if (!range.RangeEnd.IsEmpty)
@@ -238,7 +248,8 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
         { Range: { } range } => Execute(range, range.RangeEnd.IsEmpty ? PlanOf(range) : _ranges.Dequeue().Plan),
         { Put: { } put } => put.ApplyChecked(Writer),
         { Append: { } append } => append.ApplyChecked(Writer),
-        _ => operation.DeleteRange!.Apply(Writer), // An operation has exactly one part.
+        // An operation has exactly one non-null property, and DeleteRange is the only one left.
+        _ => operation.DeleteRange!.Apply(Writer),
     };
 
     private RangeResult Execute(RangeQuery range, RangePlan plan)

@@ -57,7 +57,10 @@ internal enum RowFlags : byte
     /// <summary>The row is in the <see cref="ChangeQueue"/>.</summary>
     Queued = 2,
 
-    /// <summary>The queued row is a tombstone or supersedes older rows, so compacting it frees memory.</summary>
+    /// <summary>
+    /// The row, which is in the <c>ChangeQueue</c>, is a tombstone or replaces an older version of its key. A
+    /// compaction that reaches this row therefore frees memory.
+    /// </summary>
     Superseding = 4,
 }
 
@@ -88,31 +91,35 @@ internal sealed class Arena
     private const int SharedRowBytesMax = ChunkBytesMax / 8;
 
     /// <summary>
-    /// At most an eighth of the memory is kept as empty spare chunks. The rest is left to the garbage collector.
+    /// Empty chunks are kept for reuse only up to 1/8 of the arena's memory. Further empty chunks are released to the
+    /// garbage collector.
     /// </summary>
     private const int SpareDivisor = 8;
 
     /// <summary>
-    /// A chunk is emptied when less than this percentage of it is live. A lower value moves fewer rows, and a higher
-    /// one saves memory. At 45, moving frees more space than it takes, and rows occupy at most 2.2 times their size.
+    /// When live rows fill less than this percentage of a chunk, they are moved to another chunk so that the chunk can
+    /// be freed. A lower value moves fewer rows, and a higher value saves memory. At 45, a move frees more space than
+    /// the moved rows need, and the chunks take at most 2.2 times the size of the live rows.
     /// </summary>
     private const int SparsePercent = 45;
 
     /// <summary>
-    /// Waste of up to 1/16 of the data is tolerated even above <see cref="BytesGoal"/>, to limit how many rows are
-    /// moved.
+    /// Unused space of up to 1/16 of the data size is tolerated even when the arena exceeds <see cref="BytesGoal"/>.
+    /// This limits how many rows are moved to reclaim space.
     /// </summary>
     private const int WasteDivisor = 16;
 
     /// <summary>
-    /// Up to 1/32 of a chunk may stay unused at its end. Likewise, a chunk's rows are moved only if more than 1/32 of
-    /// it is waste.
+    /// Defines a negligible amount of unused space as 1/32 of a chunk. That much may be left unused at the end of a
+    /// chunk when a new one is started. A chunk is emptied to reach <c>BytesGoal</c> only if released rows take up more
+    /// than that.
     /// </summary>
     private const int SlackDivisor = 32;
 
     /// <summary>
-    /// Free tree nodes, spare chunks, and emptied chunks that wait for views to close may each take 1/64 of the memory
-    /// before the arena reacts.
+    /// Limits three kinds of unused memory to 1/64 of the arena's memory each. Free tree nodes above the limit are
+    /// released. Spare chunks above it are released if the arena exceeds <c>BytesGoal</c>. While emptied chunks that
+    /// open views may still read exceed it, no more chunks are emptied to reach <c>BytesGoal</c>.
     /// </summary>
     private const int IdleDivisor = 64;
 
@@ -150,11 +157,14 @@ internal sealed class Arena
     public long DataBytes => BytesLive + _nodeBytes - ((long)Nodes.Count * NodeBytes);
 
     /// <summary>
-    /// The target memory use. Above it, the least occupied chunks are emptied even if they are not sparse.
+    /// The target for the arena's memory use. While the arena uses more, the live rows of the least occupied chunks are
+    /// moved out so that those chunks can be freed, even if the chunks are fuller than <c>SparsePercent</c>.
     /// </summary>
     public long BytesGoal { get; set; } = long.MaxValue;
 
-    /// <summary>Whether released chunks are waiting for views to close.</summary>
+    /// <summary>
+    /// Whether any released chunks cannot be reused yet, because views that may read them are still open.
+    /// </summary>
     public bool HasReleased => _drained.Count > 0;
 
     public NodePool Nodes { get; } = new();
@@ -227,7 +237,7 @@ internal sealed class Arena
     }
 
     /// <summary>
-    /// Releases a row. Its bytes stay readable until all views of this and earlier epochs are closed.
+    /// Frees a row. Its bytes stay readable until every view that was opened in <c>epoch</c> or earlier is closed.
     /// </summary>
     public void ReleaseRow(ulong address, long epoch)
     {
@@ -264,8 +274,11 @@ internal sealed class Arena
         return Address(_nodeChunk, offset);
     }
 
-    /// <summary>Releases chunks of nodes when many nodes are free, as after a mass delete.</summary>
-    /// <returns>A predicate for the nodes that the tree must now move; null if there are none.</returns>
+    /// <summary>Releases chunks that store tree nodes, if many tree nodes are unused, as after a mass delete.</summary>
+    /// <returns>
+    /// A predicate that is true for the address of a node in a released chunk; the tree must move such nodes elsewhere.
+    /// Null if too few nodes are unused.
+    /// </returns>
     public Func<ulong, bool>? ReleaseSurplusNodes(long epoch)
     {
         var surplus = (long)Nodes.FreeCount * NodeBytes;
@@ -301,7 +314,10 @@ internal sealed class Arena
         }
     }
 
-    /// <summary>The next row to be moved out of a sparse chunk; 0 when no chunk is sparse.</summary>
+    /// <summary>
+    /// Returns the address of the next live row to move out of a chunk that is being emptied; 0 if no chunk needs
+    /// emptying.
+    /// </summary>
     public ulong NextToMove()
     {
         while (_sparse.TryPeek(out var chunk) || TryChooseEmptiest(out chunk))
@@ -318,8 +334,8 @@ internal sealed class Arena
                 }
             }
 
-            // All rows have left this chunk. If its number was reused meanwhile, IsSparse is false and the loop above
-            // did nothing.
+            // This chunk has no rows left to move. It may even have been freed and its number reused since it was
+            // queued; IsSparse is then false, so the loop above skipped it.
             _sparse.Dequeue();
         }
 
@@ -328,18 +344,20 @@ internal sealed class Arena
 
     private static ulong Address(int chunk, int offset) => ((ulong)(uint)chunk << 32) | (uint)offset;
 
-    // The writer publishes a chunk before any address in it, and a reader loads the address first, so the chunk is
-    // always in the table.
+    // The address's chunk is always in _chunks, even for a concurrent reader. The writer stores a chunk there before it
+    // publishes any address in that chunk, and a reader loads the address before it looks up the chunk.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ref byte At(ulong address) => ref Unsafe.Add(
         ref MemoryMarshal.GetArrayDataReference(ChunkOf((int)(address >> 32))), (nint)(uint)address);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private byte[] ChunkOf(int chunk) => _chunks[chunk]!; // An address never outlives its chunk.
+    // Not null: a chunk is removed only when no address into it is still in use.
+    private byte[] ChunkOf(int chunk) => _chunks[chunk]!;
 
     /// <summary>
-    /// Selects the least occupied chunk for emptying if memory exceeds the goal. It selects none while many emptied
-    /// chunks are waiting for views to close, because moving rows would then only take more memory.
+    /// If the arena uses more than <c>BytesGoal</c>, selects the least occupied chunk so that its rows can be moved
+    /// out. Selects none while many emptied chunks cannot be freed yet because open views may read them, since moving
+    /// rows would then only increase the memory use.
     /// </summary>
     private bool TryChooseEmptiest(out int emptiest)
     {
@@ -434,8 +452,8 @@ internal sealed class Arena
     }
 
     /// <summary>
-    /// Checks a chunk that takes no more allocations. An empty one is queued for reclamation, and a sparse one is
-    /// queued to have its rows moved.
+    /// Handles a chunk from which no more memory will be allocated. If the chunk has no live rows, it is queued to be
+    /// freed. If it has few (see <c>SparsePercent</c>), it is queued to have those rows moved out.
     /// </summary>
     private void Retire(int chunk)
     {
@@ -482,7 +500,9 @@ internal sealed class Arena
         public int Used;
         public int Live;
 
-        /// <summary>Offset up to which the rows of a sparse chunk were moved.</summary>
+        /// <summary>
+        /// While the chunk is being emptied, the offset up to which its live rows have been moved to other chunks.
+        /// </summary>
         public int Moved;
         public ChunkKind Kind;
         public bool IsSparse;

@@ -14,7 +14,10 @@ namespace Kvorum.Kv;
 /// </remarks>
 public interface IEngine : IDisposable
 {
-    /// <summary>The last published log index; 0 for an empty engine. An in-memory engine always starts at 0.</summary>
+    /// <summary>
+    /// The log index passed to the last <c>Publish</c> call; 0 for an empty engine. An in-memory engine always starts
+    /// at 0.
+    /// </summary>
     LogIndex Applied { get; }
 
     /// <summary>The last published revision. As in etcd, an empty store is at 1, and the first write gets 2.</summary>
@@ -23,7 +26,7 @@ public interface IEngine : IDisposable
     /// <summary>Rows superseded at or before this revision may be gone; 0 when never compacted.</summary>
     long CompactedRevision { get; }
 
-    /// <summary>Number of live keys as of the last publish.</summary>
+    /// <summary>The number of existing (not deleted) keys as of the last <c>Publish</c> call.</summary>
     long KeyCount { get; }
 
     /// <summary>The approximate bytes that the engine occupies in memory or on disk, including its indexes.</summary>
@@ -39,9 +42,10 @@ public interface IEngine : IDisposable
     long HistoryBytes => 0;
 
     /// <summary>
-    /// Returns the revision to compact to in order to free the given number of bytes, or to free all history if there
-    /// is less; 0 if there is no history. Compacted rows that are not yet dropped count as freed. A call examines a
-    /// bounded number of rows, so the compaction may free less than requested.
+    /// Returns the revision to compact to in order to free <c>bytes</c> bytes. If the history is smaller than that,
+    /// returns the revision that frees all of it, and if there is no history, returns 0. Rows that are already
+    /// compacted but not yet removed count towards the freed bytes. One call examines a limited number of rows, so the
+    /// compaction may free less than requested.
     /// </summary>
     long FindCompaction(long bytes) => 0;
 
@@ -63,10 +67,13 @@ public interface IEngine : IDisposable
     /// <summary>
     /// Gets the newest row of a key, including staged changes. Returns false if the key does not exist or is deleted.
     /// </summary>
-    /// <param name="row">Its spans stay valid until the next writer call.</param>
+    /// <param name="row">The row. Its spans stay valid only until the writer thread's next call to the engine.</param>
     bool TryGetNewest(ReadOnlySpan<byte> key, out Row row);
 
-    /// <summary>Visits the newest rows of a range in key order, staged ones included.</summary>
+    /// <summary>
+    /// Visits the latest version of each key in a range, in key order, including changes that are staged but not yet
+    /// published.
+    /// </summary>
     void ScanNewest<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
 
@@ -83,8 +90,8 @@ public interface IEngine : IDisposable
     void Compact(long revision);
 
     /// <summary>
-    /// Registers a callback that runs, on any thread, when a view detects corruption. The exception alone reaches only
-    /// the reader, and would not stop the node.
+    /// Registers a callback that is invoked, on any thread, when a read through a view detects corruption. The callback
+    /// is needed because the exception reaches only the code that was reading, and would not stop the node.
     /// </summary>
     void TellOfDamage(Action<EngineCorruptException> tell)
     {
@@ -125,8 +132,8 @@ public interface IEngine : IDisposable
     IEngineView OpenView();
 
     /// <summary>
-    /// Empties the engine before a snapshot is loaded. Views must not see the new state before the next publish, and
-    /// open views are unaffected.
+    /// Empties the engine before a snapshot is loaded. The change must not be visible to new views until the next
+    /// <c>Publish</c>, and must not affect views that are already open.
     /// </summary>
     void Clear();
 
@@ -163,7 +170,9 @@ public interface IEngine : IDisposable
     {
     }
 
-    /// <summary>Reads the records of a table by ascending id, staged ones included.</summary>
+    /// <summary>
+    /// Reads the records of a table in ascending id order, including changes that are staged but not yet published.
+    /// </summary>
     void ScanRecords(RecordTable table, RecordRead read)
     {
     }
@@ -172,13 +181,15 @@ public interface IEngine : IDisposable
 /// <summary>The tables of metadata records. The numeric values are persisted, so add new ones at the end.</summary>
 public enum RecordTable : byte
 {
-    /// <summary>One record: the state hash and log position that correspond to the rows.</summary>
+    /// <summary>
+    /// A table with a single record: the state hash and the log position that correspond to the stored rows.
+    /// </summary>
     State = 0,
 
-    /// <summary>One record: the members as of the last entry applied.</summary>
+    /// <summary>A table with a single record: the cluster's members as of the last applied entry.</summary>
     Members = 1,
 
-    /// <summary>One record: the active alarms.</summary>
+    /// <summary>A table with a single record: the active alarms.</summary>
     Alarms = 2,
 
     Sessions = 3,
@@ -194,7 +205,7 @@ public enum RecordTable : byte
     /// <summary>Authentication settings, roles, users and tokens.</summary>
     Auth = 7,
 
-    /// <summary>At most one record: the <see cref="Kv.Migration"/>.</summary>
+    /// <summary>A table with at most one record: the state of the <see cref="Kv.Migration"/>.</summary>
     Migration = 8,
 
     /// <summary>Each <see cref="Quota"/>, with its current usage.</summary>

@@ -1,6 +1,9 @@
 namespace Kvorum.Kv;
 
-/// <summary>Assembles a list back to front, following the links from a delta row to its older versions.</summary>
+/// <summary>
+/// Reconstructs a list value that is stored as a chain of append deltas. It starts at a delta row and follows the links
+/// to the key's older versions, so the list is filled in from its end to its start.
+/// </summary>
 internal sealed class MemoryChain(Arena rows, ulong deltaRow) : DeltaChain
 {
     public override void CopyTo(Span<byte> prefix)

@@ -1,8 +1,9 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The state that compares and range reads run against: either the newest state while an entry is applied, or an engine
-/// view. Both share one code path, so that a transaction gives the same result on either.
+/// The key-value state that comparisons and range reads are evaluated against. It is either the writer's latest state,
+/// while a log entry is being applied, or a read-only engine view. Both are accessed through this class, so that a
+/// transaction runs the same code and gives the same result on either.
 /// </summary>
 internal abstract class KvState
 {
@@ -25,7 +26,9 @@ internal abstract class KvState
     public abstract void CloseHistory();
 }
 
-/// <summary>The state of an engine view, which the caller owns.</summary>
+/// <summary>
+/// A <c>KvState</c> that reads from an engine view. The caller remains responsible for disposing the view.
+/// </summary>
 internal sealed class ViewState(IEngineView view) : KvState
 {
     public override long Revision => view.Revision;

@@ -1,8 +1,9 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Reads a range at one revision in several steps, without holding its rows in between. Each step may use a different
-/// view, provided that it still has the revision. A copy of the cursor continues independently.
+/// Reads a key range at one revision in several calls, without keeping any rows in memory between the calls. Each call
+/// may use a different engine view, provided that the revision has not been compacted in that view. A copy of the
+/// cursor continues independently of the original.
 /// </summary>
 /// <param name="query">
 /// The range to read, in ascending or descending key order. The size limits of a single response do not apply.
@@ -10,8 +11,8 @@ namespace Kvorum.Kv;
 public struct RangeCursor(RangeQuery query, long revision)
 {
     /// <summary>
-    /// The most rows that one step examines. It bounds the step's duration when the visitor does not stop it, for
-    /// example because all rows are filtered out.
+    /// The maximum number of rows that one call of <c>Read</c> examines. This limits the call's duration if the visitor
+    /// never stops the scan, for example because all rows are filtered out.
     /// </summary>
     private const int VisitsPerStepMax = 16_384;
 
@@ -26,7 +27,10 @@ public struct RangeCursor(RangeQuery query, long revision)
     /// <summary>Whether rows were omitted because of the query's limit.</summary>
     public bool HasMore { readonly get; private set; }
 
-    /// <summary>Runs the next step. If the visitor stops at a row, the following step visits that row again.</summary>
+    /// <summary>
+    /// Passes the next rows of the range to the visitor. If the visitor stops at a row, the next call starts with that
+    /// row.
+    /// </summary>
     /// <exception cref="NotSupportedException">
     /// The order is descending, and the engine cannot scan backward.
     /// </exception>

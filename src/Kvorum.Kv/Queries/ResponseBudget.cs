@@ -1,7 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Tracks the remaining capacity of one response, both in bytes of keys and values and in memory with overhead.
+/// Tracks how much more data one response may hold. There are two limits: the total bytes of keys and values, and the
+/// memory used, which also includes an overhead per row.
 /// </summary>
 internal struct ResponseBudget(long bytes, long memoryBytes)
 {
@@ -11,8 +12,8 @@ internal struct ResponseBudget(long bytes, long memoryBytes)
     private long _bytesLeft = bytes;
 
     /// <summary>
-    /// A budget with only the fixed limit on key and value bytes. It has no memory limit, so it is the same on every
-    /// node.
+    /// A budget that limits only the total size of a response's keys and values, to a constant. It does not depend on
+    /// the available memory, so it gives the same result on every node.
     /// </summary>
     public static ResponseBudget Fixed => Of(long.MaxValue);
 
@@ -32,7 +33,10 @@ internal struct ResponseBudget(long bytes, long memoryBytes)
     }
 
     /// <summary>Copies a row and charges it to the budget. Returns null if it does not fit.</summary>
-    /// <param name="isOfRange">False for the previous value of a single key, which counts only against memory.</param>
+    /// <param name="isOfRange">
+    /// True for a row of a key range, which counts against both the response size limit and the memory limit. False for
+    /// the previous value of a single key, which counts only against the memory limit.
+    /// </param>
     public KeyValue? TryCopy(in Row row, bool isOfRange)
     {
         var rowBytes = row.Key.Length + row.ValueLength;

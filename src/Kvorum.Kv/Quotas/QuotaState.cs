@@ -2,7 +2,10 @@ using System.Buffers.Binary;
 
 namespace Kvorum.Kv;
 
-/// <summary>All quotas. Setting one creates a new instance; only the usage of prefixes changes in place.</summary>
+/// <summary>
+/// All quotas of prefixes and users. Setting a quota creates a new instance; only the usage counters of the prefixes
+/// are modified in place.
+/// </summary>
 public sealed class QuotaState
 {
     private readonly PrefixUse[] _prefixes;
@@ -13,8 +16,8 @@ public sealed class QuotaState
     private readonly byte[] _common = [];
 
     /// <summary>
-    /// For each prefix, the 16 bytes that follow <c>_common</c>, as an integer. They are stored contiguously, so that a
-    /// search has few cache misses.
+    /// A search index with one element per quota prefix: the 16 bytes of the prefix that follow the shared leading
+    /// bytes (<c>_common</c>), as an integer. Searching this contiguous array causes few cache misses.
     /// </summary>
     private readonly UInt128[] _heads;
 
@@ -25,8 +28,9 @@ public sealed class QuotaState
     private readonly Dictionary<string, UserQuota> _limits;
 
     /// <summary>
-    /// The explicit work quota of each user, with the default under the empty name. It is never enumerated, since hash
-    /// order is not deterministic.
+    /// The work quota (<c>UserQuota.WorkMax</c>, which limits the data that a transaction may examine) that was
+    /// explicitly set for each user. The default quota is stored under the empty name. Never enumerate this dictionary:
+    /// its order is not deterministic.
     /// </summary>
     private readonly Dictionary<string, long?> _work;
 
@@ -84,12 +88,16 @@ public sealed class QuotaState
     public UserQuota LimitsOf(string user) => _limits.GetValueOrDefault(user, _default);
 
     /// <summary>
-    /// The amount of work that is always allowed for one transaction of a user without the root role.
+    /// Returns how much work (roughly, keys plus KiB examined) one transaction of a non-root user is guaranteed to be
+    /// allowed. This is the work quota that applies to the user or, if none is set, the lowest value of the built-in
+    /// default.
     /// </summary>
     public long WorkMaxOf(string user, int clusterVersion) => FindWorkQuota(user)
         ?? (clusterVersion >= ClusterVersion.ActualWork ? UserQuota.WorkDefaultMin : UserQuota.WorkDefault);
 
-    /// <returns>Null if neither the user's quota nor the default quota limits work.</returns>
+    /// <returns>
+    /// The user's own <c>UserQuota.WorkMax</c>, or else that of the default quota; null if neither is set.
+    /// </returns>
     internal long? FindWorkQuota(string user) => _work.GetValueOrDefault(user) ?? _work.GetValueOrDefault("");
 
     /// <summary>Whether every matching quota allows a new key with a value of this length. Thread-safe.</summary>
@@ -117,7 +125,8 @@ public sealed class QuotaState
             : null;
 
     /// <summary>
-    /// Finds the quota with the longest prefix of a key. Its parent chain holds the other matching quotas.
+    /// Finds the quota with the longest prefix that matches a key. The quotas of shorter matching prefixes can be
+    /// reached through its <c>Parent</c> links.
     /// </summary>
     internal PrefixUse? Find(ReadOnlySpan<byte> key) =>
         _prefixes.Length > 0 && CountUpTo(key) is > 0 and var count ? Enclosing(_prefixes[count - 1], key) : null;
@@ -144,9 +153,10 @@ public sealed class QuotaState
     ]);
 
     /// <summary>
-    /// Finds the longest quota prefix that matches a key. <paramref name="use"/> must be the last quota that sorts at
-    /// or before the key, and the search follows its parents. This works because any prefix of the key is also a prefix
-    /// of every string that sorts between that prefix and the key.
+    /// Finds the quota with the longest prefix that matches a key. <paramref name="use"/> must be the last quota whose
+    /// prefix sorts at or before the key. The search starts there and follows the <c>Parent</c> links to shorter
+    /// prefixes. This finds every match, because a prefix of the key is also a prefix of every string that sorts
+    /// between that prefix and the key.
     /// </summary>
     private static PrefixUse? Enclosing(PrefixUse? use, ReadOnlySpan<byte> key)
     {
@@ -158,7 +168,7 @@ public sealed class QuotaState
         return use;
     }
 
-    /// <summary>The number of prefixes that do not sort after a key.</summary>
+    /// <summary>Returns the number of quota prefixes that sort before the key or are equal to it.</summary>
     private int CountUpTo(ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(_common))

@@ -66,7 +66,9 @@ internal static class RecordCodec
         lease.SecondsLeft = BinaryPrimitives.ReadInt64LittleEndian(content[16..]);
     }
 
-    /// <summary>Reads the owner's name, which ends the record of a lease or session.</summary>
+    /// <summary>
+    /// Decodes the name of the user who owns a lease or session. The name is the last field of the stored record.
+    /// </summary>
     public static string ReadOwner(ReadOnlySpan<byte> name)
     {
         MetadataPersister.Check(

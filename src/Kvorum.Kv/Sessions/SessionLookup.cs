@@ -6,6 +6,8 @@ internal enum SessionLookup
     /// <summary>The command is new: run it, then record its response.</summary>
     Run,
 
-    /// <summary>The command is a duplicate or is refused: return the lookup's result without running it.</summary>
+    /// <summary>
+    /// The command is a duplicate or is refused. Do not run it; return the result that the session lookup provided.
+    /// </summary>
     Decided,
 }

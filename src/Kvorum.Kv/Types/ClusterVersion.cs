@@ -6,38 +6,46 @@ namespace Kvorum.Kv;
 /// </summary>
 public static class ClusterVersion
 {
-    /// <summary>The first release, whose nodes announce no version.</summary>
+    /// <summary>
+    /// The cluster version of the first release, whose nodes do not announce a version to their peers.
+    /// </summary>
     public const int Initial = 1;
 
     /// <summary>From this version on, an append stores only the new item instead of the whole list.</summary>
     public const int IncrementalAppend = 2;
 
-    /// <summary>Adds users, roles and tokens, and commands that name their sender.</summary>
+    /// <summary>
+    /// The cluster version that adds users, roles and tokens, and commands that carry the identity of their sender.
+    /// </summary>
     public const int Authentication = 3;
 
     /// <summary>
-    /// Adds migration from another store, and commands larger than <see cref="CommandLimits.Default"/>.
+    /// The cluster version that adds data migration from another store, and allows commands larger than
+    /// <see cref="CommandLimits.Default"/>.
     /// </summary>
     public const int Migration = 4;
 
     /// <summary>
-    /// From this version on, the cluster drops its oldest history when it runs out of space and no retention is set. It
-    /// also adds puts with a TTL.
+    /// The cluster version that adds puts with a TTL, and automatic compaction of the oldest history when the cluster
+    /// runs out of space and no history retention is configured.
     /// </summary>
     public const int Unattended = 5;
 
-    /// <summary>Adds quotas, owners of leases and sessions, and a limit on the work of a user's transaction.</summary>
+    /// <summary>
+    /// The cluster version that adds quotas, records which user owns each lease and session, and limits the work of a
+    /// user's transaction (roughly, the keys and KiB that it examines).
+    /// </summary>
     public const int Quotas = 6;
 
     /// <summary>
-    /// From this version on, a transaction's work limit counts only the keys that it actually examines, and has a
-    /// higher default.
+    /// The first cluster version in which only the keys that a transaction actually examines count towards its work
+    /// limit. The default limit is also higher from this version on.
     /// </summary>
     public const int ActualWork = 7;
 
     /// <summary>
-    /// From this version on, a single-key comparison is evaluated correctly even if it exactly uses up the user's work
-    /// quota.
+    /// The first cluster version in which a transaction's single-key comparison is evaluated correctly when it uses up
+    /// exactly the rest of the user's work quota (<c>UserQuota.WorkMax</c>).
     /// </summary>
     public const int ExactWorkQuota = 8;
 

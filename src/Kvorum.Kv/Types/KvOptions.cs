@@ -4,8 +4,8 @@ namespace Kvorum.Kv;
 public sealed record KvOptions
 {
     /// <summary>
-    /// The maximum number of client sessions. Beyond it, the user with the most sessions loses the least recently used
-    /// one (by log index). Default 100,000.
+    /// The maximum number of client sessions. When it is exceeded, the user with the most sessions has their least
+    /// recently used session evicted; recency is measured by log index. Default 100,000.
     /// </summary>
     public int SessionsMax { get; init; } = 100_000;
 
@@ -13,9 +13,10 @@ public sealed record KvOptions
     public int AnswersPerSessionMax { get; init; } = 64;
 
     /// <summary>
-    /// The size limit for all recorded responses, at 64 bytes each plus their details. Above it, the user whose
-    /// sessions take the most memory loses the least recently used ones. It must fit at least one full session. Default
-    /// 256 MiB.
+    /// The limit on the total size of the responses that sessions record to deduplicate retries. Each response counts
+    /// as 64 bytes plus its variable-length data. When the limit is exceeded, the least recently used sessions of the
+    /// user whose sessions take the most memory are evicted. The limit must be large enough for one full session.
+    /// Default 256 MiB.
     /// </summary>
     public long RecordedBytesMax { get; init; } = 256L << 20;
 

@@ -51,7 +51,7 @@ public sealed class EngineConversion : IDisposable
         EngineSnapshots.Restore(machine, snapshots);
         if (snapshots.Newest is not { } newest || machine.Kept is not { Entry: { Index.Value: > 0 } last })
         {
-            // The log was never truncated, so it can rebuild the entire state.
+            // No snapshot is needed: the log has never been truncated, so replaying it rebuilds the entire state.
             return ResultOf(machine);
         }
 

@@ -5,14 +5,15 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Handles snapshots without a body, which a node with a persistent engine uses. Such a snapshot only records the entry
-/// up to which the engine is durable, so that the log can be truncated. It is never sent: the node writes a full
-/// snapshot when a peer needs one.
+/// Handles the metadata-only snapshots of a node with an on-disk engine. Such a snapshot contains no data. It only
+/// records the log entry up to which the engine is durable, so that the log can be truncated there. It is never sent to
+/// a peer: the node writes a full snapshot when a peer needs one.
 /// </summary>
 internal static class EngineSnapshots
 {
     /// <summary>
-    /// Publishes a snapshot without a body. The engine must be durable at least up to <paramref name="last"/>.
+    /// Writes and publishes a metadata-only snapshot, which contains no data. The engine must already be durable at
+    /// least up to <paramref name="last"/>.
     /// </summary>
     public static SnapshotDescriptor Publish(SnapshotStore snapshots, EntryId last, Membership membership)
     {
@@ -21,9 +22,10 @@ internal static class EngineSnapshots
     }
 
     /// <summary>
-    /// Whether the snapshot has no body, so that its state is only in the engine. False if the snapshot was deleted.
+    /// Whether the snapshot is metadata-only, so that its data exists only in the engine. False if the snapshot has
+    /// been deleted.
     /// </summary>
-    /// <exception cref="SnapshotCorruptException">Its bytes do not match their checksums.</exception>
+    /// <exception cref="SnapshotCorruptException">The snapshot's bytes do not match their checksums.</exception>
     public static bool IsWithoutBody(SnapshotStore snapshots, SnapshotDescriptor snapshot)
     {
         if (snapshots.ReadRaw(snapshot, 0, 1).Length == 0)
@@ -72,8 +74,9 @@ internal static class EngineSnapshots
     }
 
     /// <summary>
-    /// Publishes a snapshot without a body if the engine is ahead of the recovered log, so that the log can restart
-    /// after it. That can happen because committed entries may be applied before they are locally durable.
+    /// If the engine has applied entries that the recovered log lacks, writes a metadata-only snapshot at the engine's
+    /// last applied entry, so that the log can restart after that entry. The engine can be ahead of the log because
+    /// committed entries may be applied before they are durable on this node.
     /// </summary>
     /// <returns>The newest snapshot.</returns>
     public static SnapshotDescriptor? Follow(

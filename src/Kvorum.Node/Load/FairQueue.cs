@@ -10,7 +10,8 @@ internal sealed class FairQueue<TUser, TWaiter>(Func<TUser, long> heldBy)
     where TWaiter : class
 {
     /// <summary>
-    /// One non-empty queue per user. The one served last moves to the end, so users with equal holdings take turns.
+    /// A queue of waiters for each user that has any. When a user is served, that user's queue moves to the end of this
+    /// list, so that users who hold equal amounts of the resource are served round-robin.
     /// </summary>
     private readonly List<UserQueue> _queues = [];
 

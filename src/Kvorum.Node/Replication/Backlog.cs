@@ -8,8 +8,8 @@ namespace Kvorum.Node;
 internal sealed class Backlog
 {
     /// <summary>
-    /// The most samples of the target index that are kept. At this limit, a new sample is added only after the lagging
-    /// index has reached an old one.
+    /// The maximum number of (target index, time) samples kept. When the queue is full, no sample is added until the
+    /// lagging index has caught up with the oldest sample, which is then removed.
     /// </summary>
     internal const int SamplesMax = 4096;
 
@@ -17,7 +17,8 @@ internal sealed class Backlog
     private LogIndex _sampled;
 
     /// <returns>
-    /// The ticks since the target first exceeded the index that is now reached; 0 if there is no lag.
+    /// The number of ticks since <c>target</c> was first seen at an index above the current value of <c>reached</c>; 0
+    /// if <c>reached</c> has caught up with <c>target</c>.
     /// </returns>
     public long Age(long now, LogIndex target, LogIndex reached)
     {

@@ -6,14 +6,14 @@ namespace Kvorum.Node;
 internal sealed class DiskBudget(NodeOptions options, KvMachine machine, ReplicaLog log)
 {
     /// <summary>
-    /// The copies of the data on disk with the memory engine: an old snapshot, a new one, one being sent, and a log of
-    /// equal size.
+    /// How many times the data size the in-memory engine may need on disk: one each for the old snapshot, the new
+    /// snapshot, a snapshot being sent to a peer, and a log as large as the data.
     /// </summary>
     private const int CopiesMax = 4;
 
     /// <summary>
-    /// The multiple of the data size that an on-disk engine needs, for its files, obsolete data, a merge, a reserve and
-    /// a peer's snapshot.
+    /// How many times the data size an on-disk engine may need on disk. This covers the live files, obsolete data, the
+    /// output of a file compaction, a safety reserve, and a snapshot for or from a peer.
     /// </summary>
     private const int EngineCopiesMax = 6;
 
@@ -24,16 +24,16 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     private const int ShareDivisor = 8;
 
     /// <summary>
-    /// The segments beyond the log's nominal size: the current one, the preallocated one, and the partly truncated
-    /// oldest one.
+    /// The number of segment files that the log may occupy in addition to its nominal size: the segment being written,
+    /// the preallocated next segment, and the oldest segment, which is only partly truncated.
     /// </summary>
     private const int ExtraSegments = 3;
 
     private long _dataBytesMax = long.MaxValue;
 
     /// <summary>
-    /// Set while the measured allowance stays below the current limit. It holds the tick at which that began and the
-    /// highest allowance measured since.
+    /// Non-null while the data size that the disk has room for stays below the current limit. <c>Since</c> is the tick
+    /// at which this shortage began, and <c>Bytes</c> is the largest such size measured since then.
     /// </summary>
     private (long Since, long Bytes)? _shortage;
 
@@ -67,13 +67,15 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     }
 
     /// <summary>
-    /// Returns the next limit, which rises immediately but falls only after a lasting shortage. Another program may
-    /// need the disk only briefly, whereas dropped history is lost on all members.
+    /// Returns the new limit for the data size. The limit rises as soon as there is more disk space, but falls only
+    /// after space has been short for <c>DiskShortageMin</c>. The delay matters because another program may need the
+    /// space only briefly, whereas a lower limit permanently discards history on all members.
     /// </summary>
     private long Follow(long now, long allowed, long free)
     {
-        // Do not lower the limit if trimming could free no space. It frees space only if the disk can hold a snapshot
-        // of the remaining data or, for an on-disk engine, the next file of a merge.
+        // Do not lower the limit if discarding history could not free any disk space. Freeing space first requires
+        // writing a file, which must fit on the disk: a snapshot of the remaining data or, with an on-disk engine, the
+        // next output file of a file compaction.
         var needed = machine.Engine.KeepsRecords ? options.WalSegmentBytes : allowed;
         if (allowed >= _dataBytesMax || needed > free)
         {
@@ -104,8 +106,8 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
         var share = (space - logBytes - (ExtraSegments * segment))
             / (engine.KeepsRecords ? EngineCopiesMax : CopiesMax);
 
-        // With the memory engine, old files are deleted only after a new snapshot is written, so that snapshot must fit
-        // in the free space.
+        // The in-memory engine deletes old files only after it has written a new snapshot, so the limit must leave
+        // enough free space for the new snapshot.
         return Math.Max(
             engine.KeepsRecords || share <= free ? share : free / 2,
             HistoryTrimmer.LimitThatKeeps(live + Math.Max(MemoryArbiter.HistoryBytesMin, free / ShareDivisor)));

@@ -11,13 +11,14 @@ internal readonly record struct Vitals(
     bool HasLeader, bool IsLeader, bool IsAlone);
 
 /// <summary>
-/// Decides whether this node is impaired, meaning that its disk is full or hung or that it lags far behind, and whether
-/// it refuses requests so that clients fail over. Ages are counted in ticks, which skip process pauses, so a pause
-/// alone causes no impairment. The replica's thread updates it, and any thread may read the result.
+/// Decides whether this node is impaired: its disk is full or hung, or it lags far behind the leader. Also decides
+/// whether the node should refuse requests, so that clients fail over. Durations are measured in ticks, which do not
+/// advance while the process is paused, so a pause alone does not make the node impaired. Only the replica's thread
+/// updates the detector; any thread may read its results.
 /// </summary>
 internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
 {
-    /// <summary>Warnings are at least this many times <see cref="LimitTicks"/> apart.</summary>
+    /// <summary>The minimum interval between warnings, as a multiple of <see cref="LimitTicks"/>.</summary>
     private const int WarningPauseLimits = 2;
 
     private readonly Backlog _unapplied = new();
@@ -44,7 +45,10 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
     private long _applyTicks;
     private long _behindTicks;
 
-    /// <summary>The age of pending work at which a node is impaired. It grows with the election timeout.</summary>
+    /// <summary>
+    /// How many ticks work may stay pending before the node counts as impaired. The default is five election timeouts,
+    /// but at least 5 s.
+    /// </summary>
     public long LimitTicks { get; } = options.ImpairedAfter is { } after
         ? after.Ticks / options.TickInterval.Ticks
         : Math.Max(TimeSpan.FromSeconds(5).Ticks / options.TickInterval.Ticks, 5L * options.ElectionTicks);
@@ -55,14 +59,15 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
     public bool IsRefusing => _isRefusing;
 
     /// <summary>
-    /// Whether this follower would respond late to a lease renewal. This becomes true long before the node counts as
-    /// impaired.
+    /// Whether this follower is far enough behind that it would respond late to a lease renewal. The threshold for this
+    /// is much lower than the threshold for reporting an <c>Impairment</c>.
     /// </summary>
     public bool IsLagging => _isLagging;
 
     /// <summary>
-    /// A request with a longer timeout than this waits instead of being refused, since the node may catch up in time.
-    /// If the disk is full or hung, the value is effectively infinite, so that all requests are refused.
+    /// While the node is refusing requests, a request whose timeout is longer than this many ticks is allowed to wait
+    /// instead, because the node may catch up in time. If the disk is full or hung, the value is effectively infinite,
+    /// so that no request is exempt.
     /// </summary>
     public long PatienceTicks => Volatile.Read(ref _patienceTicks);
 
@@ -78,8 +83,9 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
             : null;
 
     /// <summary>
-    /// Tracks the leader's commit index and the arrival of large entries. Heartbeats are ignored, because their commit
-    /// index is capped at this node's log.
+    /// Records the leader's commit index from a received message, and the time at which a large entry arrives.
+    /// Heartbeats are ignored, because the leader caps their commit index at the last entry that this node is known to
+    /// have.
     /// </summary>
     public void OnReceived(Message message)
     {
@@ -104,8 +110,9 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
         _since = _impairment is Impairment.None ? now : _since;
         _impairment = Diagnose(vitals);
 
-        // Refuse requests only if another member could serve them better. If the leader's disk is full or hung, none
-        // can. If a follower's disk is, the others can only once they have committed entries that this node lacks.
+        // Refuse requests only if another member could serve them better. If this node is the leader and its disk is
+        // full or hung, no other member can. If this node is a follower with such a disk, other members can do better
+        // only once entries are committed that this node has not been able to store.
         _isRefusing = !vitals.IsAlone && _impairment switch
         {
             Impairment.None => false,
@@ -118,8 +125,8 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
         _isRefusingWrites = _isRefusing || (_impairment is Impairment.DiskFull && !vitals.IsLeader && !vitals.IsAlone);
         var lagTicks = Math.Max(_applyTicks, _behindTicks);
 
-        // Also treat the node as lagging for an election timeout after a large entry. A lease renewal would have to
-        // wait behind all the large entries that this node has yet to receive.
+        // Also treat the node as lagging for one election timeout after it has received a large entry. More large
+        // entries may be on their way, and a lease renewal would have to wait behind all of them.
         _isLagging = !vitals.IsLeader && (_isRefusingWrites || lagTicks >= options.ElectionTicks / 2
             || now - _largeEntryAt < options.ElectionTicks);
         var isDisk = _impairment is Impairment.DiskFull or Impairment.DiskHung;
@@ -152,8 +159,8 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
     }
 
     /// <summary>
-    /// Determines the current impairment. It clears at a lower threshold than it starts at (hysteresis), so that it
-    /// does not flap.
+    /// Determines the current impairment. The threshold for ending an impairment is lower than the threshold for
+    /// starting it (hysteresis), so that the state does not flap.
     /// </summary>
     private Impairment Diagnose(in Vitals vitals)
     {

@@ -4,13 +4,13 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Periodic maintenance that bounds the state's size: proposes compactions, early session expiries and space alarms.
-/// Used on the replica's thread.
+/// Runs the periodic tasks that limit the size of the state: it proposes history compactions, the early expiry of
+/// client sessions, and NOSPACE alarms. Used on the replica's thread.
 /// </summary>
 internal sealed class StateMaintenance(
     NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
 {
-    /// <summary>How long an idle session is kept while sessions are short of memory.</summary>
+    /// <summary>How long an idle client session is kept when sessions are using too much memory.</summary>
     private static readonly TimeSpan SessionIdleMin = TimeSpan.FromSeconds(30);
 
     private readonly SessionExpiryTracker _sessions = new(SessionIdleMin.Ticks / options.TickInterval.Ticks);
@@ -22,8 +22,8 @@ internal sealed class StateMaintenance(
     private (LogIndex Applied, EntryId Last) _saved;
 
     /// <summary>
-    /// Returns the identity for the commands that a node proposes itself: a trusted one with authentication, otherwise
-    /// none.
+    /// Returns the identity to attach to commands that the node proposes itself: <c>AuthIdentity.Trusted</c> if
+    /// authentication is enabled, and null otherwise.
     /// </summary>
     public static AuthIdentity? SenderOf(KvMachine machine) => machine.Auth.IsEnabled ? AuthIdentity.Trusted : null;
 
@@ -36,8 +36,8 @@ internal sealed class StateMaintenance(
             requests.Proposals.Add(new Compact(revision) { Identity = SenderOf(state.Machine) });
         }
 
-        // Expire idle sessions early if they use too much memory. Any node may propose that, because it may have less
-        // memory than the leader.
+        // Expire idle client sessions early if sessions use too much memory on this node. Followers may propose this
+        // too, because a follower may have less memory than the leader.
         var isShort = raft.Leader is not null && state.Machine.SessionBytes > options.Memory.SessionPressureBytes;
         if (_sessions.Tick(now, isShort, state.Applier.StateHash) is { } expire)
         {
@@ -51,8 +51,9 @@ internal sealed class StateMaintenance(
     }
 
     /// <summary>
-    /// Saves the applied index once the quorum is lost, so that this node can still serve its state after a crash. An
-    /// ordinary election does not trigger it.
+    /// Saves the applied index when the cluster has lost its quorum, so that after a crash this node can restore the
+    /// applied state and serve it without a leader. The brief absence of a leader during an ordinary election does not
+    /// count as a lost quorum.
     /// </summary>
     private void SaveAppliedWithoutQuorum(long now, RaftNode raft)
     {

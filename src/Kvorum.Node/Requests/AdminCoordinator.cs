@@ -3,13 +3,13 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Coordinates membership changes and leadership transfers: submits each to the leader, retries while it is busy, and
-/// tracks an accepted change until it is committed. Used only on the replica's thread.
+/// Coordinates membership changes and leadership transfers. It submits each request to the leader, retries while the
+/// leader is busy, and tracks an accepted change until the change is committed. Used only on the replica's thread.
 /// </summary>
-/// <param name="lastRequestId">The id after which request ids start. It differs between restarts.</param>
+/// <param name="lastRequestId">Request ids count up from this value, which is different after every restart.</param>
 internal sealed class AdminCoordinator(IExecutor executor, NodeNames names, ulong lastRequestId)
 {
-    /// <summary>The most pending requests.</summary>
+    /// <summary>The maximum number of pending requests.</summary>
     public const int RequestsMax = 64;
 
     /// <summary>The ticks to wait before retrying after the leader was busy.</summary>
@@ -78,7 +78,8 @@ internal sealed class AdminCoordinator(IExecutor executor, NodeNames names, ulon
         switch (outcome.Result)
         {
             case AdminResult.Accepted when request.IsDryRun:
-                Finish(request, request.Plan! with { Refusal = null }); // Plan was set when Next submitted the request.
+                // Plan is not null: the Next method set it when it submitted the request.
+                Finish(request, request.Plan! with { Refusal = null });
                 break;
             case AdminResult.Accepted when request.Change is null:
                 request.AcceptedBy = request.SentTo;
@@ -103,8 +104,8 @@ internal sealed class AdminCoordinator(IExecutor executor, NodeNames names, ulon
     public bool AwaitsLeader => _hasGivenUp || _pending.Exists(request => request.RequestId != 0);
 
     /// <summary>
-    /// Completes pending transfers, and fails changes that the old leader did not respond to, since their outcome is
-    /// unknown.
+    /// Called when the leader changes. Completes the pending leadership transfers. Fails the membership changes that
+    /// the old leader had not responded to, because their outcome is unknown.
     /// </summary>
     public void OnLeaderChanged(NodeId? leader)
     {
@@ -152,7 +153,8 @@ internal sealed class AdminCoordinator(IExecutor executor, NodeNames names, ulon
             if (raft.IsRemoved && request.Change is { Kind: MembershipChangeKind.Remove } change
                 && change.Node == raft.Node)
             {
-                Finish(request, request.Plan!); // Plan was set when Next submitted the request.
+                // Plan is not null: the Next method set it when it submitted the request.
+                Finish(request, request.Plan!);
             }
             else if (raft.CommitIndex < entry.Index || raft.CommittedMembership.IsJoint)
             {

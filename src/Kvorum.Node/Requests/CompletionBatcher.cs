@@ -3,13 +3,14 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Completes callers' tasks on the executor, in batches of up to <see cref="BatchMax"/>. One work item thus serves many
-/// callers, and no caller's continuation runs inside a worker. Not thread-safe: each component has its own instance.
+/// Completes the tasks of waiting callers by queuing work items to the executor, each with up to <see cref="BatchMax"/>
+/// tasks. Batching reduces the number of work items, and using the executor keeps callers' continuations from running
+/// inside the node's worker loops. Not thread-safe: each component has its own instance.
 /// </summary>
 internal sealed class CompletionBatcher(
     IExecutor executor, ReadableEngine engine, TimeProvider time, NodeMetrics metrics)
 {
-    /// <summary>Waiters per work item.</summary>
+    /// <summary>The maximum number of callers' tasks that one work item completes.</summary>
     public const int BatchMax = 256;
 
     private ProposalWork? _proposals;
@@ -127,7 +128,10 @@ internal sealed class CompletionBatcher(
                 else
                 {
                     item.Waiter.TrySetException(item.Error);
-                    _ = item.Waiter.Task.Exception; // Observe the exception: the node's own proposals are not awaited.
+
+                    // Mark the exception as observed, because nothing awaits the proposals that the node makes
+                    // internally.
+                    _ = item.Waiter.Task.Exception;
                 }
             }
         }
@@ -141,8 +145,9 @@ internal sealed class CompletionBatcher(
             }
             catch (Exception e) when (e is IOException or EngineCorruptException)
             {
-                // Return the result without its rows, which it already marks as missing. The engine reports corruption
-                // itself.
+                // The dropped rows could not be read again. Return the result as it is: IsDetailDropped already tells
+                // the caller that they are missing. Corruption need not be reported here, because the engine reports
+                // it.
                 return result;
             }
         }

@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Holds linearizable reads through two stages: waiting for a read index, and then waiting until this node has applied
-/// it. Shared by the replica, which drives the first stage, and the applier, which ends the second.
+/// Tracks pending linearizable reads. A read first waits for its read index, and then waits until this node has applied
+/// the log up to that index. The replica (the Raft loop) ends the first wait and the applier ends the second, so both
+/// use this object.
 /// </summary>
 internal sealed class PendingReads
 {
@@ -44,8 +45,9 @@ internal sealed class PendingReads
     }
 
     /// <summary>
-    /// Records the read index of a request and returns the number of its reads. They run at once if
-    /// <paramref name="index"/> is applied, and otherwise in a later call of <see cref="Applied"/>.
+    /// Records the read index that the leader has confirmed for a batch of reads, and returns the number of reads in
+    /// the batch. The reads run at once if <paramref name="index"/> is already applied, and otherwise in a later call
+    /// of <see cref="Applied"/>.
     /// </summary>
     public int Confirm(ulong requestId, LogIndex index, CompletionBatcher completions)
     {
@@ -67,7 +69,8 @@ internal sealed class PendingReads
     }
 
     /// <summary>
-    /// Runs the reads whose index is at most <paramref name="applied"/>, which must be visible to new engine views.
+    /// Runs the reads whose read index is at most <paramref name="applied"/>. Call it only once the entries up to that
+    /// index are visible in newly opened engine views.
     /// </summary>
     public void Applied(LogIndex applied, CompletionBatcher completions)
     {

@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Fills in each <see cref="ProposalTimeline"/>, from the proposal until the commit. It only observes Raft's steps, and
-/// stops tracking a proposal when its caller stops waiting. Used only on the replica's thread.
+/// Records in each <see cref="ProposalTimeline"/> when the proposal reached each stage up to its commit. The timer
+/// observes the inputs and effects of Raft without changing them, and stops tracking a proposal when the caller stops
+/// waiting for it. Used only on the replica's thread.
 /// </summary>
 internal sealed class ProposalTimer
 {
@@ -67,7 +68,7 @@ internal sealed class ProposalTimer
         {
             if (_waiter.IsDone || (_entry is null && IsRefused(effects.Forwarded)))
             {
-                return false; // If a refused command is proposed again, it is tracked anew.
+                return false; // Stop tracking. If a refused command is proposed again, tracking starts afresh.
             }
 
             if (_entry is not { } entry)
@@ -101,7 +102,8 @@ internal sealed class ProposalTimer
         }
 
         /// <summary>
-        /// Returns whether one of the responses refuses this command. If one accepts it, records its log index.
+        /// Returns true if one of the leader's responses refuses this forwarded command. If a response accepts the
+        /// command, records the command's log index.
         /// </summary>
         private bool IsRefused(IReadOnlyList<ForwardOutcome> responses)
         {

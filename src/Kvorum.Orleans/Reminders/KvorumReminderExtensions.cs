@@ -8,7 +8,9 @@ namespace Orleans.Hosting;
 public static class KvorumReminderExtensions
 {
     /// <summary>Adds the reminder service, with its table in Kvorum.</summary>
-    /// <param name="configure">Null for the defaults and the application's <c>KvorumClient</c>.</param>
+    /// <param name="configure">
+    /// Sets the options. If null, the default options and the application's registered <c>KvorumClient</c> are used.
+    /// </param>
     public static ISiloBuilder UseKvorumReminderService(
         this ISiloBuilder builder, Action<KvorumReminderTableOptions>? configure = null)
     {
@@ -18,7 +20,9 @@ public static class KvorumReminderExtensions
     }
 
     /// <summary>Adds the reminder service, with its table in Kvorum.</summary>
-    /// <param name="configure">Null for the defaults and the application's <c>KvorumClient</c>.</param>
+    /// <param name="configure">
+    /// Sets the options. If null, the default options and the application's registered <c>KvorumClient</c> are used.
+    /// </param>
     public static IServiceCollection UseKvorumReminderService(
         this IServiceCollection services, Action<KvorumReminderTableOptions>? configure = null)
     {

@@ -7,7 +7,9 @@ public static class TraceHeaders
 
     public const string State = "tracestate";
 
-    /// <summary>The length of tracestate that the specification asks systems to propagate.</summary>
+    /// <summary>
+    /// The longest tracestate that is propagated. The W3C specification asks systems to support at least this length.
+    /// </summary>
     private const int StateLengthMax = 512;
 
     /// <summary>Returns the tracestate, or null if it is empty, too long or not printable ASCII.</summary>

@@ -40,7 +40,8 @@ public sealed record PemFile
         var shown = $"'{Escape(path)}'";
         if (path.Length == 0 || path.Contains(Begin, StringComparison.Ordinal) || Directory.Exists(path))
         {
-            // PEM text is not echoed: it may be a private key.
+            // If the argument is PEM text instead of a path, do not quote it in the error, because it may be a private
+            // key.
             var found = path.Length == 0 ? shown : Directory.Exists(path) ? $"the directory {shown}" : "PEM text";
             throw new ArgumentException($"{setting}: expected the path of a file, found {found}.");
         }

@@ -108,7 +108,8 @@ public sealed class Effects
     internal void AddEvent(RaftEvent raftEvent) => _events.Add(raftEvent);
 
     /// <summary>
-    /// Returns an empty object for the next step: this one after clearing it, or a new one in the Debug build.
+    /// Returns an empty <c>Effects</c> for the next Raft step. A Release build clears and reuses this instance; a Debug
+    /// build creates a new one.
     /// </summary>
     internal Effects ForNextStep()
     {
@@ -192,7 +193,8 @@ public readonly record struct ProposeOutcome(ProposeResult Result, EntryId First
 public readonly record struct ForwardOutcome(ulong RequestId, bool Accepted, EntryId First, int Offset, int Count)
 {
     /// <summary>
-    /// Whether the batch was rejected because leadership is moving, so it can be sent to the next leader.
+    /// Whether the batch was rejected because a leadership transfer is under way. The batch can then be sent again to
+    /// the next leader.
     /// </summary>
     public bool IsHandingOver => !Accepted && First != EntryId.Start;
 }
@@ -228,11 +230,12 @@ public enum AdminResult : byte
 public readonly record struct AdminOutcome(ulong RequestId, AdminResult Result, EntryId Entry, string Reason);
 
 /// <summary>
-/// Read entries from <paramref name="From"/> on, up to <paramref name="BytesMax"/> bytes but at least one.
+/// Asks the host to read log entries from disk, starting at <paramref name="From"/>. The host reads up to
+/// <paramref name="BytesMax"/> bytes, but always at least one entry.
 /// </summary>
 /// <param name="Before">
-/// For a log repair, the intact entry named in the <see cref="MendRequest"/>, whose predecessors are wanted; otherwise
-/// (0, 0).
+/// If a peer needs the entries to repair its corrupt log, the intact entry that the peer named in its
+/// <see cref="MendRequest"/>; the peer wants the entries before that one. Otherwise (0, 0).
 /// </param>
 public readonly record struct FetchEntries(NodeId Peer, LogIndex From, int BytesMax, EntryId Before = default);
 

@@ -72,7 +72,8 @@ internal sealed class MembershipHistory
     }
 
     /// <summary>
-    /// Makes a snapshot's membership the committed one. Later ones are kept unless the log was replaced.
+    /// Sets the committed membership to that of an installed snapshot. Memberships from later log entries are kept,
+    /// unless the snapshot replaced the whole log.
     /// </summary>
     public void Install(LogIndex index, Membership membership, bool isLogReplaced)
     {

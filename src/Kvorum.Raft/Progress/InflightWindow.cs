@@ -1,13 +1,13 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// A ring buffer of the unacknowledged <see cref="AppendEntries"/> to one peer, which limits how far the leader sends
-/// ahead.
+/// A ring buffer of the <see cref="AppendEntries"/> messages that one peer has not acknowledged yet. It limits how much
+/// the leader may send without an acknowledgement.
 /// </summary>
 /// <remarks>
-/// The link's delay is measured with heartbeats, because peers of every version reply to them immediately and in order.
-/// Acknowledgements are unsuitable: they also wait for the disk, and a slow disk needs a larger window, not a smaller
-/// one.
+/// The network delay to the peer is measured with heartbeats, because peers of every version reply to heartbeats
+/// immediately and in order. Acknowledgements of entries are unsuitable, because they include the time of the peer's
+/// disk write. A slow disk would then shrink the window, although it needs a larger one.
 /// </remarks>
 internal sealed class InflightWindow(int messagesMax, long bytesMax, int heartbeatTicks = 10)
 {
@@ -47,7 +47,8 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax, int heartbe
         {
             while (_heartbeats.TryPeek(out var heartbeat) && heartbeat.At < _ring[_head].At)
             {
-                // This heartbeat was lost: its reply would have arrived before this acknowledgement.
+                // This heartbeat was sent before the message that is being acknowledged, so its reply should have
+                // arrived first. Treat the heartbeat as lost.
                 _heartbeats.Dequeue();
             }
 

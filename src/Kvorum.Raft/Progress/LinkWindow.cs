@@ -13,7 +13,8 @@ public sealed class LinkWindow(long bytesMax, int heartbeatTicks)
     public const long InitialBytes = 512 * 1024;
 
     /// <summary>
-    /// With at most this many bytes ahead of a message, its round trip counts as the link's base latency.
+    /// If at most this many bytes were in flight when a message was sent, the link is considered idle, and the
+    /// message's round-trip time is taken as the link's base latency.
     /// </summary>
     private const long IdleBytesMax = 16 * 1024;
 
@@ -35,7 +36,10 @@ public sealed class LinkWindow(long bytesMax, int heartbeatTicks)
     /// <summary>The current window. A message may be sent while fewer bytes are in flight.</summary>
     public long Bytes { get; private set; } = Math.Min(InitialBytes, bytesMax);
 
-    /// <summary>Adjusts the window to the round-trip time of a message whose response needed no disk access.</summary>
+    /// <summary>
+    /// Adjusts the window based on the round-trip time of a message. Pass only messages that the peer could respond to
+    /// without accessing its disk.
+    /// </summary>
     /// <param name="bytesAhead">The bytes that were in flight when the message was sent.</param>
     public void Sample(ulong sentAt, long bytesAhead, ulong now)
     {

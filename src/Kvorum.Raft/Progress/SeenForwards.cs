@@ -3,7 +3,7 @@ namespace Kvorum.Raft;
 /// <summary>Detects duplicates among the proposals that are forwarded to a leader during one term.</summary>
 internal sealed class SeenForwards
 {
-    /// <summary>The most forwarded messages that are tracked for duplicate detection.</summary>
+    /// <summary>The maximum number of forwarded messages that are remembered for duplicate detection.</summary>
     internal const int ForwardsRememberedMax = 16_384;
 
     private readonly HashSet<(NodeId From, ulong RequestId, int Offset)> _forwards = [];

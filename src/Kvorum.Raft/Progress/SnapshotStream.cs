@@ -9,7 +9,7 @@ namespace Kvorum.Raft;
 /// <see cref="Sent"/> &lt;= <see cref="Requested"/>.
 /// </remarks>
 /// <param name="chunksMax">The most chunks that may be requested from disk and not yet stored by the peer.</param>
-/// <param name="chunkBytesMax">Size of a chunk.</param>
+/// <param name="chunkBytesMax">The maximum size of a chunk, in bytes.</param>
 internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
 {
     private ulong _length;
@@ -20,9 +20,10 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     private ulong? _probeAt;
 
     /// <summary>
-    /// The end of the range that is being retransmitted. Until the peer has stored data past this offset, only the
-    /// reply to a probe can signal another loss. Otherwise the replies still in flight, and the replies to duplicates,
-    /// would restart the retransmission again and again.
+    /// The offset up to which data is being resent after a loss. Until the peer has stored data beyond this offset,
+    /// further losses are detected only from the reply to a probe (an explicit request for the peer's offset).
+    /// Otherwise, replies that were already in flight and replies to duplicate chunks would each restart the
+    /// retransmission.
     /// </summary>
     private ulong _resentUntil;
 
@@ -38,7 +39,9 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     /// <summary>The number of chunks in flight: being read from disk, or sent but not yet stored by the peer.</summary>
     public int Count => (int)((Requested - Stored + (ulong)chunkBytesMax - 1) / (ulong)chunkBytesMax);
 
-    /// <summary>Starts a transfer, for which the peer's offset is not known yet.</summary>
+    /// <summary>
+    /// Starts a transfer. At this point it is not known how much of the snapshot the peer already has.
+    /// </summary>
     public void Begin(ulong length)
     {
         _length = length;
@@ -90,8 +93,8 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     }
 
     /// <summary>
-    /// Whether the chunk at this offset is the next to send. Any other was requested before the stream was
-    /// repositioned.
+    /// Whether the chunk at this offset, which has been read from disk, is the next chunk to send. If not, the read is
+    /// stale: it was requested before the stream moved to a different offset.
     /// </summary>
     public bool IsDue(ulong offset) => offset == Sent && offset < Requested;
 
@@ -103,9 +106,10 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     }
 
     /// <summary>
-    /// Whether a reply that reports no progress means that a chunk was lost. If a probe is pending, it does when data
-    /// sent before the probe is missing, or when a disk read has stalled. Without a probe, it does when sent data is
-    /// missing, unless that data is already being retransmitted.
+    /// Decides whether a chunk was lost, given a reply in which the peer's offset has not advanced. If the leader has
+    /// probed the peer for its offset, returns true if the peer lacks data that was sent before the probe, or if the
+    /// peer has all sent data and the disk read of the next chunk has not finished. Otherwise, returns true if the peer
+    /// lacks data that was sent and that is not already being resent.
     /// </summary>
     private bool HasLost(ulong offset)
     {

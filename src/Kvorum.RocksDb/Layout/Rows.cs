@@ -9,20 +9,30 @@ internal static class Rows
     /// <summary>The size of the header: main and sub revision, create revision, version and lease.</summary>
     public const int HeaderBytes = 8 + 4 + 8 + 8 + 8;
 
-    /// <summary>The header size of a history row, which starts with the revision that superseded it.</summary>
+    /// <summary>
+    /// The header size of a row in the history table. Such a row starts with the revision of the newer row that
+    /// replaced it, followed by the ordinary header.
+    /// </summary>
     public const int HistoryHeaderBytes = HistoryPrefixBytes + HeaderBytes;
 
-    /// <summary>The size of the superseding revision at the start of a history row.</summary>
+    /// <summary>The size of the first field of a history row: the revision of the newer row that replaced it.</summary>
     public const int HistoryPrefixBytes = sizeof(long);
 
-    /// <summary>Stored as the superseding revision of a tombstone, which might never be superseded.</summary>
+    /// <summary>
+    /// A history row starts with the revision of the row that replaced it. A tombstone may never be replaced, so it
+    /// stores this value there instead.
+    /// </summary>
     public const long Tombstone = -1;
 
-    /// <summary>From cluster version 5, a longer value is stored in <see cref="Table.Values"/>.</summary>
+    /// <summary>
+    /// The longest value that is stored inside its row. From cluster version 5 on, a longer value is stored separately
+    /// in <see cref="Table.Values"/>.
+    /// </summary>
     public const int InlineBytesMax = 1_024;
 
     /// <summary>
-    /// Marks a row whose value is a delta or is stored separately. It is the sign bit of the sub revision.
+    /// A flag for a row that does not contain its complete value, because the value is a delta or is stored separately.
+    /// The flag is kept in the sign bit of the sub-revision field.
     /// </summary>
     private const byte IndirectFlag = 0x80;
 
@@ -50,7 +60,10 @@ internal static class Rows
         return bytes;
     }
 
-    /// <param name="chainStart">The <see cref="ChainStart"/> of the previous row.</param>
+    /// <param name="chainStart">
+    /// The revision of the complete value on which this chain of deltas builds. Get it by calling
+    /// <see cref="ChainStart"/> on the key's previous row.
+    /// </param>
     public static ReadOnlySpan<byte> WriteDelta(
         ref byte[] buffer, in RowHeader header, Revision chainStart, ListDelta delta)
     {
@@ -73,13 +86,15 @@ internal static class Rows
     public static ListDelta Delta(ReadOnlySpan<byte> row) => new(row[DeltaHeaderBytes..]);
 
     /// <summary>
-    /// For a delta, returns the revision of the complete value on which its chain builds. For any other row, returns
-    /// the row's own revision.
+    /// For a row that stores a delta, returns the revision of the complete value to which the key's sequence of deltas
+    /// is applied. For any other row, returns the row's own revision.
     /// </summary>
     public static Revision ChainStart(ReadOnlySpan<byte> row) => ReadRevision(IsDelta(row) ? row[HeaderBytes..] : row);
 
     /// <summary>Encodes a row for the history table.</summary>
-    /// <param name="since">Main revision of the row that superseded it, or <see cref="Tombstone"/>.</param>
+    /// <param name="since">
+    /// The main revision of the newer row that replaced this row, or <see cref="Tombstone"/>.
+    /// </param>
     public static ReadOnlySpan<byte> WriteHistory(ref byte[] buffer, long since, ReadOnlySpan<byte> row)
     {
         var bytes = Reserve(ref buffer, HistoryPrefixBytes + row.Length);

@@ -8,10 +8,12 @@ namespace Kvorum.RocksDb;
 internal static unsafe partial class Checkpoint
 {
     /// <summary>
-    /// Flushes the database and creates the checkpoint, on any thread. Each concurrent write is included completely or
-    /// not at all.
+    /// Flushes the database and creates the checkpoint. It may be called on any thread. A concurrent write is included
+    /// either completely or not at all.
     /// </summary>
-    /// <param name="path">A directory that does not exist. RocksDB builds it under this name plus ".tmp".</param>
+    /// <param name="path">
+    /// The directory to create, which must not exist. RocksDB first builds it under this name plus ".tmp".
+    /// </param>
     public static void Create(Database database, string path)
     {
         byte* error = null;

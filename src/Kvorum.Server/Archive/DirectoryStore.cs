@@ -20,8 +20,8 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
     public bool Exists(string name, CancellationToken cancel) => File.Exists(At(name));
 
     /// <summary>
-    /// Opens a file for reading. An empty file is not actually opened, because release 0.3 leaves an empty backup
-    /// request that only root may be able to read.
+    /// Opens a file for reading. For an empty file, returns an empty stream without opening the file. This is because
+    /// release 0.3 requests a backup by creating an empty file, which may be readable only by root.
     /// </summary>
     public Stream Open(string name, CancellationToken cancel) => Attempt<Stream>(() =>
         !Exists(name, cancel) ? throw new FileNotFoundException($"{name} is missing.")
@@ -128,8 +128,8 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
     }
 
     /// <summary>
-    /// Adds permissions that the umask removed. Errors are ignored: some mounts have no file modes, and followers
-    /// report any access that is really missing.
+    /// Adds permission bits that the umask removed. Errors are ignored, because some file systems do not support file
+    /// modes. If a needed permission is missing as a result, the followers' checks of the archive report it.
     /// </summary>
     private static void Grant(string path, UnixFileMode rights)
     {

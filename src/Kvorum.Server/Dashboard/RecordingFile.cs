@@ -15,7 +15,9 @@ internal sealed class RecordingFile(ServerContext context, bool isHistory)
 {
     private const string ContentType = "application/x-ndjson";
 
-    /// <param name="isOwnOnly">True for this node only; false for every node that responds.</param>
+    /// <param name="isOwnOnly">
+    /// True to send only this node's events; false to include those of every node that responds.
+    /// </param>
     public async Task SendAsync(HttpContext http, bool isOwnOnly)
     {
         var response = http.Response;

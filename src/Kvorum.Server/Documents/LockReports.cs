@@ -2,13 +2,13 @@ using System.Text.Unicode;
 
 namespace Kvorum.Server;
 
-// The responses of /v1/locks and /v1/queues. Every field name is one word, so the command line can print them
-// unchanged.
+// The response documents of /v1/locks and /v1/queues. Every field name is a single word, so it is the same in camelCase
+// and snake_case, and the command-line tool can print the documents unchanged.
 
 /// <param name="Time">
-/// The current time on the responding node, whose clock also dates each <see cref="RevisionTime"/>.
+/// The current time on the responding node. Each <see cref="RevisionTime"/> in the items is based on the same clock.
 /// </param>
-/// <param name="Next">The cursor at which to continue; null if all keys were examined.</param>
+/// <param name="Next">The cursor from which to request the next page; null if all keys were examined.</param>
 internal sealed record Listing<T>(DateTimeOffset Time, IReadOnlyList<T> Items, string? Next);
 
 /// <summary>A byte string in JSON: as text if it is valid UTF-8, and otherwise as base64.</summary>
@@ -55,25 +55,29 @@ internal sealed record Contender(
     public string? User { get; set; }
 }
 
-/// <summary>A client's unverified description of itself.</summary>
+/// <summary>The description of itself that a client stores in its lock key. The server does not verify it.</summary>
 /// <param name="Kvorum">The kind of lock.</param>
-/// <param name="Holders">The limit of a semaphore.</param>
+/// <param name="Holders">For a semaphore, the maximum number of holders.</param>
 internal sealed record ClientClaim(
     string Kvorum, string? Account = null, string? Host = null, string? Process = null, long? Pid = null,
     DateTimeOffset? Time = null, int? Holders = null);
 
 /// <summary>The item counts of a work queue.</summary>
 /// <param name="Depth">The number of items, including those that are taken by a consumer or delayed.</param>
+/// <param name="Depth">The number of items, including those that are taken by a consumer or delayed.</param>
 /// <param name="Partial">
-/// Whether only part of the queue was read. The counts are then lower bounds, and an older item may exist.
+/// Whether only part of the queue was read. The counts are then lower bounds, and there may be an item older than
+/// <c>Oldest</c>.
 /// </param>
-/// <param name="Letters">The first dead letters. Release 0.4 does not report them.</param>
+/// <param name="Letters">The first few items of the dead-letter list. Nodes of release 0.4 do not report them.</param>
 internal sealed record QueueReport(
     EncodedBytes Name, long Depth, long Taken, long Delayed, long Dead, bool Partial, OldestItem? Oldest,
     IReadOnlyList<DeadItem>? Letters = null);
 
 /// <param name="Id">The last part of the item's key, NAME/dead/ID.</param>
-/// <param name="Attempts">Null if a consumer of release 0.4 made it a dead letter.</param>
+/// <param name="Attempts">
+/// The number of processing attempts. Null if a consumer of release 0.4 moved the item to the dead letters.
+/// </param>
 internal sealed record DeadItem(EncodedBytes Id, RevisionTime Since, long? Attempts, EncodedBytes Value);
 
 internal sealed record OldestItem(RevisionTime Since, long Attempt, EncodedBytes Value);

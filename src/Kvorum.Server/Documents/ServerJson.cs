@@ -6,23 +6,25 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
-/// <summary>Reads and writes the JSON documents without reflection.</summary>
+/// <summary>Reads and writes the server's JSON documents with source-generated code, without reflection.</summary>
 /// <remarks>
-/// Fields appear in the order of their declaration. A constructor parameter without a default is required, and unknown
-/// fields are ignored. The generated code resets a missing <c>init</c> property to zero or null, whatever its
-/// initializer says, so an optional field is a parameter with a default or has a setter.
+/// Fields are written in declaration order. When reading, a constructor parameter without a default value is required,
+/// and unknown fields are ignored. If the JSON lacks an <c>init</c> property, the generated code sets it to zero or
+/// null and ignores its initializer. So declare an optional field as a parameter with a default value, or as a property
+/// with a setter.
 /// </remarks>
 [JsonSourceGenerationOptions(
     GenerationMode = JsonSourceGenerationMode.Metadata, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     UseStringEnumConverter = true, IgnoreReadOnlyProperties = true, RespectNullableAnnotations = true,
     RespectRequiredConstructorParameters = true,
-    // Operators may edit member.json by hand.
+    // Allow comments and trailing commas, because operators may edit member.json by hand.
     ReadCommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true)]
 [JsonSerializable(typeof(ChangePlan))]
 [JsonSerializable(typeof(ChangeResult))]
 [JsonSerializable(typeof(ConfStateRow))]
 [JsonSerializable(typeof(JsonArray))]
-[JsonSerializable(typeof(JsonElement))] // The type of the Members values in a relayed NodeReport.
+// Needed to serialize a NodeReport that was received from another node: the values in its Members are JsonElements.
+[JsonSerializable(typeof(JsonElement))]
 [JsonSerializable(typeof(JsonNode))]
 [JsonSerializable(typeof(JsonObject))]
 [JsonSerializable(typeof(LabAddition))]
@@ -45,7 +47,7 @@ internal sealed partial class ServerJson : JsonSerializerContext
 {
     private static ServerJson? _snakeCase;
 
-    /// <exception cref="JsonException">The text is not such a document.</exception>
+    /// <exception cref="JsonException">The text is not valid JSON for type <c>T</c>.</exception>
     public static T Read<T>(ReadOnlySpan<byte> json) =>
         (T?)JsonSerializer.Deserialize(json, typeof(T), ContextOf(typeof(T)))
         ?? throw new JsonException("Expected an object, found null.");

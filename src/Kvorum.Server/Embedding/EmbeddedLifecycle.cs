@@ -3,8 +3,9 @@ using Microsoft.Extensions.Hosting;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Starts and stops a node with the host. It is a separate class because registering the node again as a hosted service
-/// would make the container dispose it too early, before services that still need its client.
+/// Starts and stops an embedded node together with the .NET host. The node is not itself registered as a hosted
+/// service, because that second registration would make the dependency injection container dispose it too early, before
+/// the services that still need its client.
 /// </summary>
 internal sealed class EmbeddedLifecycle(EmbeddedNode node) : IHostedLifecycleService
 {
@@ -23,8 +24,9 @@ internal sealed class EmbeddedLifecycle(EmbeddedNode node) : IHostedLifecycleSer
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// Stops the node unless its client is in use. In that case the container disposes the node after the client's
-    /// users, which release their locks and leases only when they are disposed.
+    /// Stops the node, unless the application has obtained the node's client. In that case the node must keep running,
+    /// because the services that use the client release their locks and leases only when they are disposed. The
+    /// dependency injection container disposes the node after those services.
     /// </summary>
     public Task StoppedAsync(CancellationToken cancellationToken) =>
         node.HasClient ? Task.CompletedTask : node.DisposeAsync().AsTask();

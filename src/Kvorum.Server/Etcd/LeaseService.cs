@@ -104,7 +104,8 @@ internal sealed class LeaseService(EtcdNode node)
     }
 
     /// <summary>
-    /// The memory to reserve for a list: a fixed fraction of the budget, because its size is not known in advance.
+    /// Returns how much memory to reserve for a response that contains a list. The size of the list is not known in
+    /// advance, so this is a fixed fraction of the memory budget.
     /// </summary>
     private static long ListBytes(GrpcCall call, int budgetDivisor) => call.Memory.Budget.BytesMax / budgetDivisor;
 

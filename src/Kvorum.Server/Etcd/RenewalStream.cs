@@ -27,7 +27,7 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         var next = requests.ReadAsync(stop.Token).AsTask();
         try
         {
-            // A malformed request fails the stream only after the earlier requests have their responses.
+            // If a request is malformed, the responses to all earlier requests are sent before the stream fails.
             while (await next.ConfigureAwait(false) is { } request)
             {
                 _batch.Enqueue(request.ID);
@@ -51,8 +51,9 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
     }
 
     /// <summary>
-    /// Reserves memory for one more renewal. The stream's own reservation covers the first, so when memory is short,
-    /// leases are still renewed one at a time.
+    /// Reserves memory to add one more renewal to the batch; returns false if the batch is full or no memory is
+    /// available. The first renewal of a batch needs no reservation, because the memory reserved for the stream covers
+    /// it. So even when memory is short, leases are still renewed one at a time.
     /// </summary>
     private bool TryGrowBatch()
     {
@@ -100,8 +101,8 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         var proposed = new Dictionary<long, Task<CommandResult>>();
         foreach (var id in _batch)
         {
-            // Propose each lease only once. All requests of the batch arrived before this proposal, so one log entry
-            // satisfies them all.
+            // If the batch has several requests for the same lease, propose only one renewal. They all arrived before
+            // this proposal, so one log entry satisfies them all.
             var proposal = proposed.GetValueOrDefault(id) ?? call.ProposeAsync(new LeaseRenew(id));
             proposed[id] = proposal;
             renewals.Add(proposal);
@@ -116,8 +117,8 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         {
             var result = await renewal.ConfigureAwait(false);
 
-            // Only a missing lease is reported with a TTL of 0, which clients read as "lease expired". Any other
-            // failure must throw.
+            // Clients interpret a TTL of 0 as "lease expired", so respond with that TTL only if the lease was not
+            // found. Throw for any other failure.
             EtcdErrors.Check(result.Status is CommandStatus.LeaseNotFound ? CommandStatus.Ok : result.Status);
             responses.Add(new V3.LeaseKeepAliveResponse
             {

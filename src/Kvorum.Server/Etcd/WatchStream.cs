@@ -29,8 +29,8 @@ internal sealed class WatchStream : IDisposable
     private readonly WatchWriter _responses;
 
     /// <summary>
-    /// The write loop's queue: client requests, watchers with pending events (each at most once), woken queue
-    /// consumers, and ticks.
+    /// The work queue of the write loop. It holds client requests, watchers that have events to send (each at most
+    /// once), watchers of idle work-queue consumers that must be told to read their queue again, and timer ticks.
     /// </summary>
     private readonly Channel<object> _work =
         Channel.CreateUnbounded<object>(new UnboundedChannelOptions { SingleReader = true });
@@ -57,7 +57,8 @@ internal sealed class WatchStream : IDisposable
     private bool _isProgressAsked;
 
     /// <summary>
-    /// True while every event taken from a watcher has been sent, so that a progress report cannot overtake one.
+    /// True when every event that has been taken from the watchers has also been sent. A progress notification sent at
+    /// such a time cannot reach the client ahead of an earlier event.
     /// </summary>
     private bool _isBetweenTurns;
 
@@ -96,8 +97,8 @@ internal sealed class WatchStream : IDisposable
         }
         catch (OperationCanceledException) when (_isBetweenTurns && _node.Context.Lifetime.IsDraining)
         {
-            // Report progress before shutdown, so that the client resumes from a recent revision. Other nodes may
-            // compact older ones before it reconnects.
+            // The node is shutting down. Send progress notifications first, so that the client resumes its watches from
+            // a recent revision. An older revision might be compacted on the other nodes before the client reconnects.
             using var timeout = new CancellationTokenSource(ServerLimits.DrainTimeout, _node.Context.Time);
             NotifyProgress(_node.Revision);
             await FlushAsync(timeout.Token).ConfigureAwait(false);
@@ -141,8 +142,9 @@ internal sealed class WatchStream : IDisposable
         {
             while (await QueueRequestAsync(requests, cancel).ConfigureAwait(false) is { } bytes)
             {
-                // The next read releases this request's memory reservation. After a large request, therefore, wait
-                // until the queue is empty before reading on.
+                // Reading the next request releases the memory that was reserved for this one, even if it is still
+                // queued. So after a large request, wait until all queued requests have been handled before reading the
+                // next.
                 var slots = bytes > WatchStreamLimits.QueuedRequestBytesMax ? WatchStreamLimits.QueuedRequestsMax : 1;
                 using var deadline = _call.Memory.BeginReceiving();
                 for (var i = 0; i < slots; i++)
@@ -248,7 +250,8 @@ internal sealed class WatchStream : IDisposable
                 Cancel(request.CancelRequest.WatchId);
                 break;
             case V3.WatchRequest.RequestUnionOneofCase.ProgressRequest:
-                // As in etcd, the response covers the writes that this node has already acknowledged.
+                // As in etcd, the progress response must report at least this node's current revision, so that it
+                // covers every write that the node has acknowledged.
                 _reportedRevision = _isProgressAsked ? _reportedRevision : Math.Max(_reportedRevision, _node.Revision);
                 _isProgressAsked = true;
                 _progressDelay = WatchStreamLimits.ProgressDelayMin;
@@ -275,7 +278,9 @@ internal sealed class WatchStream : IDisposable
         var made = new StreamWatcher(id, watcher, create) { ReportedAt = _node.Context.Time.GetTimestamp() };
         _watchers.Add(id, made);
         _lagging++;
-        await _node.WaitForLeaderIfAskedAsync(_call).ConfigureAwait(false); // The watcher collects events meanwhile.
+
+        // The watcher is already registered, so it misses no events during this wait.
+        await _node.WaitForLeaderIfAskedAsync(_call).ConfigureAwait(false);
         _responses.Add(new V3.WatchResponse
         {
             Header = _node.Header(watcher.MadeAtRevision),
@@ -293,8 +298,8 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Called by the node when a watcher has events. The first call comes before the owner is set and is ignored:
-    /// <see cref="CreateAsync"/> queues the watcher itself.
+    /// Called by the node when a watcher has events. The first call happens before <c>Watcher.Owner</c> is set and is
+    /// ignored, because <see cref="CreateAsync"/> then queues the watcher itself.
     /// </summary>
     private void OnReady(Watcher watcher)
     {
@@ -316,7 +321,7 @@ internal sealed class WatchStream : IDisposable
 
     private bool IsTaken(long id) => _watchers.ContainsKey(id) || _ended.Contains(id);
 
-    /// <returns>Null, or why the caller may not create this watcher now.</returns>
+    /// <returns>Null if the caller may create the watcher; otherwise the reason for the refusal.</returns>
     private async ValueTask<string?> CheckCallerAsync(AccessRequirement need)
     {
         await _call.Caller.CatchUpAfterStartAsync().ConfigureAwait(false);
@@ -329,9 +334,9 @@ internal sealed class WatchStream : IDisposable
             return ReasonOf(await turn.ConfigureAwait(false));
         }
 
-        // Reject the watcher. If the token was issued by another node without a quorum, it is valid only there, and the
-        // client must log in again. etcd's Go client does that only after a stream error; other clients do it when the
-        // watcher is cancelled.
+        // Reject the watcher. A token that another node issued while it had no quorum is valid only on that node, so a
+        // client with such a token must log in again. etcd's Go client logs in again only after the whole stream fails,
+        // so throw for it. Other clients log in again when the watcher is cancelled.
         _call.CountRefusal(failure: null);
         var refused = _call.Caller.Refuse(refusal, need);
         return refusal is Refusal.InvalidToken && _call.Caller.HasLocalToken && _call.IsGoClient
@@ -358,7 +363,9 @@ internal sealed class WatchStream : IDisposable
         : create.WatchId != 0 && IsTaken(create.WatchId) ? DuplicateId
         : null;
 
-    /// <returns>Null, or the reason why a quota or the memory budget rejects another watcher.</returns>
+    /// <returns>
+    /// Null on success. Otherwise, a message that says which quota or memory limit the new watcher would exceed.
+    /// </returns>
     private async ValueTask<string?> ReserveAsync(int keyBytes)
     {
         await PauseAsync(_call.Memory.WaitForHistoryAsync(_call.Cancel)).ConfigureAwait(false);
@@ -368,8 +375,8 @@ internal sealed class WatchStream : IDisposable
             return ReasonOf(excess);
         }
 
-        // Out of memory. Clients retry a failed stream but not a rejected watcher, so fail a gRPC stream if it has no
-        // other watchers.
+        // There is no memory for another watcher. Clients retry after a stream fails, but not after a watcher is
+        // rejected. So fail the whole stream if it is a gRPC stream and has no other watchers.
         _call.RemoveWatcher();
         var overload = _call.Memory.Budget.Refuse(MemoryUse.Streams);
         if (_watchers.Count == 0 && !_call.IsJson)
@@ -440,7 +447,8 @@ internal sealed class WatchStream : IDisposable
 
         if (!_call.Caller.IsAuthKnown)
         {
-            // The stream was opened before this node first saw a leader. Wait until it knows the current permissions.
+            // The stream was opened before this node had seen any leader, so the node's copy of the permissions may be
+            // stale. Wait until the node knows the current permissions.
             await _call.Caller.LearnRulesAsync().ConfigureAwait(false);
         }
 
@@ -456,10 +464,10 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
-    /// <summary>Adds a watcher's next events to the responses, if memory can be reserved for them.</summary>
+    /// <summary>Adds a watcher's next events to the pending responses, if memory can be reserved for them.</summary>
     /// <returns>
-    /// Zero, or the bytes that the caller must reserve before trying again. The events are not held in the meantime;
-    /// the next attempt reads them again.
+    /// Zero on success. Otherwise, the number of bytes that the caller must reserve before calling again. The events
+    /// are not kept in memory in the meantime; the next call reads them again.
     /// </returns>
     private long TakeEvents(StreamWatcher watcher)
     {
@@ -522,8 +530,9 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Queues a permission check if users or roles changed, or the caller's login became invalid. The auth state also
-    /// changes at every login of another user, which is frequent and must not wake the stream.
+    /// Queues a permission check if users or roles have changed, or if the caller's login has become invalid. Other
+    /// changes of the authentication state are ignored: every login by another user is such a change, and these are too
+    /// frequent to wake the stream for.
     /// </summary>
     private void OnAuthChanged()
     {
@@ -575,8 +584,8 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Responds to a progress request with the revision that all watchers have reached. Called when none has pending
-    /// events.
+    /// Responds to a progress request with the revision that all watchers have reached. Called only when no watcher has
+    /// unsent events.
     /// </summary>
     private void RespondWithProgress()
     {
@@ -610,10 +619,13 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Sends periodic progress notifications to idle watchers that requested them. Other watchers get none, because
-    /// their programs may expect an event in every response.
+    /// Sends periodic progress notifications to the idle watchers that asked for them. Other watchers are not notified,
+    /// because their client applications may expect an event in every response.
     /// </summary>
-    /// <param name="revisionMin">A watcher whose last reported revision is lower is notified at once.</param>
+    /// <param name="revisionMin">
+    /// If the last revision reported to a watcher is below this value, the watcher is notified without waiting for the
+    /// progress interval to elapse.
+    /// </param>
     private void NotifyProgress(long revisionMin)
     {
         var time = _node.Context.Time;

@@ -1,6 +1,8 @@
 namespace Kvorum.Server.Grpc;
 
-/// <summary>Who may call each gRPC method, also through the JSON gateway. A method without a rule is a bug.</summary>
+/// <summary>
+/// Defines who may call each gRPC method, directly or through the JSON gateway. Every method must be listed here.
+/// </summary>
 internal static class MethodAccess
 {
     public static Access Of(string service, string name) => (service[(service.LastIndexOf('.') + 1)..], name) switch

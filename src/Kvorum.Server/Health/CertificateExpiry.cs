@@ -8,8 +8,8 @@ namespace Kvorum.Server.Monitoring;
 internal static class CertificateExpiry
 {
     /// <summary>
-    /// Warnings start only in the last sixth of a certificate's lifetime, because short-lived certificates are normally
-    /// renewed with a third or half of it left.
+    /// A certificate causes a warning only in the last sixth of its lifetime. An earlier warning would be a false alarm
+    /// for short-lived certificates, which are normally renewed when a third or half of their lifetime is left.
     /// </summary>
     private const int LifetimeParts = 6;
 

@@ -45,8 +45,9 @@ internal static class HistoryFindings
     }
 
     /// <summary>
-    /// Whether a node that does not trim its history automatically uses over half of its quota and retains much
-    /// history. That is judged by the number of revisions, because older releases do not report the history's size.
+    /// Whether a node risks filling its storage quota with history: it does not compact automatically, uses over half
+    /// of the quota, and retains many old revisions. The amount of history is estimated from the number of revisions,
+    /// because nodes of older releases do not report its size.
     /// </summary>
     private static bool IsFilling(NodeReport node) => !node.TrimsHistory && node.StoreBytes > node.StoreBytesMax / 2
         && node.Revision - node.CompactedRevision > (node.CompactedRevision == 0 ? 1 : node.KeyCount);

@@ -23,7 +23,8 @@ internal static class NodeFindings
                 continue;
             }
 
-            // Without a leader, a node that cannot vote is reported as part of the quorum finding.
+            // Report a voter that cannot vote only if it has a leader. Otherwise the finding about the lost quorum
+            // already covers it.
             if (node.Now is { MayVote: false, Leader: not null } && checkup.MemberOf(node) is { Kind: "voter" })
             {
                 yield return About(
@@ -61,7 +62,7 @@ internal static class NodeFindings
 
         var advanced = node.Before is { Problem: null } before && node.Now.AppliedIndex > before.AppliedIndex
             ? node.Now.AppliedIndex - before.AppliedIndex
-            : 0; // No progress, or the node has restarted.
+            : 0; // The node has made no progress, or it has restarted.
         var isLearner = checkup.MemberOf(node) is { Kind: "learner" or "joining" };
         var who = $"{node.Name}{(isLearner ? ", a learner," : "")} is {lag:N0} entries behind";
         return advanced > 0

@@ -7,9 +7,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A Kestrel transport that checks each accepted socket, and closes a refused one before accepting the next. Kestrel
-/// enforces its own connection limit later, on the thread pool, so its accept loop could otherwise open any number of
-/// file descriptors first.
+/// A Kestrel transport that checks each accepted socket, and closes a refused socket before accepting the next one.
+/// Kestrel's own connection limit is not enough, because it is enforced later, on the thread pool. By then the accept
+/// loop could have opened any number of file descriptors.
 /// </summary>
 internal sealed class GatedTransport(IConnectionListenerFactory transport) : IConnectionListenerFactory
 {
@@ -23,7 +23,8 @@ internal sealed class GatedTransport(IConnectionListenerFactory transport) : ICo
     private sealed class Listener(IConnectionListener listener, Func<SafeHandle, bool> admits) : IConnectionListener
     {
         /// <summary>
-        /// The accept loop yields after this many connections, so that the thread pool can admit or refuse them.
+        /// The accept loop yields its thread after this many connections, so that the thread pool can run the queued
+        /// work that admits or refuses the accepted connections.
         /// </summary>
         private const int BatchConnections = 16;
 

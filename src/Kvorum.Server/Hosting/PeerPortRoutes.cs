@@ -23,7 +23,8 @@ internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, I
     };
 
     /// <summary>
-    /// Returns the raw path, by which <see cref="RestApi"/> routes. ASP.NET Core's path has its dot segments resolved.
+    /// Returns the request path exactly as it was sent, which is the form that <see cref="RestApi"/> uses for routing.
+    /// In ASP.NET Core's own path, "." and ".." segments have already been resolved.
     /// </summary>
     private static string PathOf(HttpContext http) =>
         http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget.Split('?')[0];
@@ -33,8 +34,8 @@ internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, I
     {
         try
         {
-            // Confirm that the membership is current. Listing the alarms is a linearizable read that, unlike a key
-            // read, also works under the CORRUPT alarm.
+            // Do a linearizable read, so that this node's membership is up to date. List the alarms rather than read a
+            // key, because key reads fail while the CORRUPT alarm is active.
             await context.Gate.ForServer().AlarmsAsync(context.Gate.Timeout, http.RequestAborted).ConfigureAwait(false);
         }
         catch (KvorumException e)

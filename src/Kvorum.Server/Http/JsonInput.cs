@@ -135,7 +135,8 @@ internal static class JsonInput
         }
         catch (InvalidOperationException)
         {
-            return "\uFFFD"; // The name has an unpaired surrogate, so return one that matches no known name.
+            // The name contains an unpaired surrogate. Return a placeholder that matches no valid property name.
+            return "\uFFFD";
         }
     }
 }

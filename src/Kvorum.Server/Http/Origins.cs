@@ -8,10 +8,10 @@ using Microsoft.Extensions.Primitives;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Protects the client port from untrusted web pages. Any page can send requests here, some without a CORS preflight (a
-/// form, or a body without a content type). A page may therefore write, open a WebSocket or read responses only if a
-/// member served it or the options allow its origin. To prevent DNS rebinding, browsers must also address this node by
-/// an IP address or a known host name.
+/// Protects the client port from untrusted web pages. Any page can make a browser send requests to this port, and some
+/// requests (a form submission, or a body without a content type) need no CORS preflight. So a page may write, open a
+/// WebSocket or read responses only if the page was served by a cluster member or the server options allow its origin.
+/// To prevent DNS rebinding, browsers must also address this node by an IP address or a known host name.
 /// </summary>
 internal sealed class Origins(ServerContext context)
 {
@@ -50,10 +50,10 @@ internal sealed class Origins(ServerContext context)
         IPAddress.TryParse(name.Host, out _) || _ownNames.Contains(name.Host);
 
     /// <summary>
-    /// Whether a request comes from a browser. The Origin header is not enough: a same-origin read has none, has no
-    /// Sec-Fetch-Site over plain HTTP, and may have a forged User-Agent. But a browser always sends Accept-Language.
-    /// Node.js sends that too, and is recognized by Sec-Fetch-Mode without Sec-Fetch-Site, a combination that no page
-    /// can make a browser send.
+    /// Whether a request comes from a browser. An Origin header indicates a browser, but a same-origin read has none.
+    /// Such a read also has no Sec-Fetch-Site over plain HTTP, and its User-Agent may be forged. So this also checks
+    /// for Accept-Language, which browsers always send. Node.js sends Accept-Language too; it is excluded because it
+    /// sends Sec-Fetch-Mode without Sec-Fetch-Site, which no page can make a browser do.
     /// </summary>
     public static bool IsFromBrowser(IHeaderDictionary headers) => !StringValues.IsNullOrEmpty(headers.Origin)
         || (headers.AcceptLanguage.Count > 0
@@ -78,7 +78,8 @@ internal sealed class Origins(ServerContext context)
 
         if (isNamed || IsOfMember(request))
         {
-            // Set the headers just before sending, because an error response clears earlier ones.
+            // Add the CORS headers just before the response starts, because writing an error response clears any
+            // headers that were set earlier.
             http.Response.OnStarting(() => AddCorsHeaders(http));
             var isPreflight = HttpMethods.IsOptions(request.Method)
                 && request.Headers.ContainsKey("Access-Control-Request-Method");

@@ -32,7 +32,9 @@ internal sealed class FaultGossip : IDisposable
 
     private readonly Dictionary<string, string> _urls = new(StringComparer.Ordinal);
 
-    /// <summary>The URL at which each node last gave a valid lab response.</summary>
+    /// <summary>
+    /// For each node name, the URL at which that node last sent a valid response to a fault lab request.
+    /// </summary>
     private readonly Dictionary<string, string> _proven = new(StringComparer.Ordinal);
     private bool _isResending;
 
@@ -41,15 +43,18 @@ internal sealed class FaultGossip : IDisposable
         _lab = lab;
         _http = http;
         _logger = logger;
-        Miss(lab.Others); // Mark all nodes as outdated, so that the first exchange fetches the existing faults.
+
+        // Mark all other nodes as having missed an update. The timer then exchanges state with each of them, which
+        // tells this node about the faults that are already active.
+        Miss(lab.Others);
         _resendTimer = time.CreateTimer(
             state => _ = lab.Jobs.RunOnceAsync(Job.LabSync, ResendAsync),
             null, TimeSpan.Zero, LabLimits.ResendInterval);
     }
 
-    /// <summary>Exchanges faults with all other nodes in parallel.</summary>
-    /// <param name="except">Nodes to skip now and update later.</param>
-    /// <returns>The state of each node. Those that did not respond are updated later.</returns>
+    /// <summary>Exchanges the list of active faults with all other nodes, in parallel.</summary>
+    /// <param name="except">Nodes to leave out of this exchange. They are updated later.</param>
+    /// <returns>The state of each node. Nodes that did not respond are updated later.</returns>
     public Task<NodeView[]> NotifyAllAsync(TimeSpan max, IReadOnlyList<string>? except = null)
     {
         Miss(except?.Where(name => name != _lab.Name) ?? []);
@@ -64,8 +69,8 @@ internal sealed class FaultGossip : IDisposable
     }
 
     /// <summary>
-    /// Whether the node has given a valid lab response at this URL. A URL in the membership is not trusted without
-    /// that, because it can be any address.
+    /// Whether the named node has sent a valid response to a fault lab request at this URL. Until it has, the URL is
+    /// not trusted, because any address can be registered in the membership.
     /// </summary>
     public bool IsProven(string name, string url)
     {

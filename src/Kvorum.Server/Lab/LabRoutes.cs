@@ -6,8 +6,9 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// The fault injection API, <c>/lab/…</c>. Any node accepts any request and notifies the others. Responses list
-/// unreachable nodes as <c>missed</c>; those are updated when they return.
+/// The fault injection API, <c>/lab/…</c>. A request can be sent to any node, which then notifies the other nodes. The
+/// response lists the nodes that could not be reached under <c>missed</c>; they are updated once they are reachable
+/// again.
 /// </summary>
 /// <param name="members">The client for requests to other nodes.</param>
 internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient members)
@@ -111,7 +112,10 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         return _requests.ForwardAsync(http);
     }
 
-    /// <summary>Asks the process owner to add a node, under the first unused name.</summary>
+    /// <summary>
+    /// Asks the process that runs the lab's nodes to add a node, with the first unused name of the form n1, n2, and so
+    /// on.
+    /// </summary>
     private async Task PostAddAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
@@ -188,7 +192,9 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         await RespondOkAsync(http).ConfigureAwait(false);
     }
 
-    /// <summary>Merges another node's faults, and responds with this node's.</summary>
+    /// <summary>
+    /// Merges the fault list that another node has sent into this node's list, and responds with the result.
+    /// </summary>
     private async Task PostNewsAsync(HttpContext http, RequestTarget target)
     {
         _access.CheckNode(http);
@@ -243,7 +249,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
             Problem.FaultRefused,
             $"Faults: at most {LabLimits.FaultsMax} can be active at once. End one, or heal all.");
 
-        // Nodes that are about to be killed or paused are notified when they return.
+        // Skip the nodes that are about to be killed or paused. They are notified once they are running again.
         var others = await lab.Gossip
             .NotifyAllAsync(LabLimits.NotifyTimeout, fault.Kind.NeedsOwner ? fault.Nodes : null)
             .ConfigureAwait(false);
@@ -251,7 +257,10 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         return (fault, others);
     }
 
-    /// <summary>Requests a kill or pause after the response is sent, because the target may be this node.</summary>
+    /// <summary>
+    /// Asks the process that runs the lab's nodes to kill or pause the fault's target. The request is made only after
+    /// the HTTP response has been sent, because the target may be this node.
+    /// </summary>
     private void AskOwner(HttpContext http, Fault fault) => http.Response.OnCompleted(() =>
     {
         lab.Owner.Do(fault);

@@ -1,13 +1,19 @@
 namespace Kvorum.Server;
 
 /// <summary>A token bucket whose capacity is one second's worth of tokens. Thread-safe and lock-free.</summary>
-/// <remarks>The framework's limiters lock, allocate a lease per request, and cannot change their rate.</remarks>
+/// <remarks>
+/// The rate limiters of .NET are not used, because they take locks, allocate a <c>RateLimitLease</c> per request, and
+/// cannot change their rate.
+/// </remarks>
 internal sealed class RateLimit(TimeProvider time)
 {
     /// <summary>The timestamp at which the bucket is full again.</summary>
     private long _fullAt = long.MinValue;
 
-    /// <returns>How long to wait for the token; null if that exceeds the maximum, and nothing was taken.</returns>
+    /// <returns>
+    /// How long the caller must wait before using the token that it has taken. Null if the wait would exceed
+    /// <c>waitMax</c>, in which case no token is taken.
+    /// </returns>
     public TimeSpan? TryTake(long perSecond, TimeSpan waitMax)
     {
         var now = time.GetTimestamp();

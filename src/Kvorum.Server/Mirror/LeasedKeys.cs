@@ -60,8 +60,8 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
     }
 
     /// <summary>
-    /// Returns the next batch of keys whose TTL must be extended, with their new TTL. All due keys are returned before
-    /// any is repeated.
+    /// Returns the next batch of keys whose TTL in Redis must be extended, each with its new TTL. No key is returned a
+    /// second time until all the other keys that were due have been returned.
     /// </summary>
     public IReadOnlyList<(byte[] Key, long Milliseconds)> TakeDue()
     {
@@ -82,7 +82,9 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
         return taken;
     }
 
-    /// <summary>Marks every TTL as due for extension, because the values in Redis are unknown.</summary>
+    /// <summary>
+    /// Marks the TTL of every key as due for extension. Used when the current TTLs in Redis are unknown.
+    /// </summary>
     public void MarkAllDue()
     {
         _due.Clear();
@@ -103,7 +105,10 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
 
     private long Now => (long)time.GetElapsedTime(0).TotalMilliseconds;
 
-    /// <summary>Queues the keys that have used up half of their grace period.</summary>
+    /// <summary>
+    /// Queues the keys whose TTL in Redis must be extended: those that would expire in Redis less than half of
+    /// <c>LeaseGrace</c> after their lease expires.
+    /// </summary>
     private void FindDue()
     {
         var graceMin = (long)MirrorLimits.LeaseGrace.TotalMilliseconds / 2;

@@ -32,18 +32,20 @@ internal sealed class MirrorKeys
     public byte[] Node { get; }
 
     /// <summary>
-    /// The key that holds the writing process's random token. A writer that finds another token has been replaced.
+    /// The Redis key that holds the random token of the process that is writing the mirror. If a writer finds a token
+    /// other than its own, another process has taken over the mirror.
     /// </summary>
     public byte[] Session { get; }
 
-    /// <summary>An expiring key that exists while a writer is active.</summary>
+    /// <summary>A Redis key with a TTL, which exists while some node is writing to this mirror.</summary>
     public byte[] Alive { get; }
 
     /// <summary>The key that holds the mirror's revision. It is absent while keys are being rewritten.</summary>
     public byte[] Revision { get; }
 
     /// <summary>
-    /// The key that holds the revision of all unleased keys. It exists while only the leased keys are being rewritten.
+    /// The Redis key that holds the revision up to which all keys without a lease are mirrored. It exists only while
+    /// the keys with a lease are being written again and all other keys are complete.
     /// </summary>
     public byte[] UnleasedRevision { get; }
 

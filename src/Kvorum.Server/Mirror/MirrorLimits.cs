@@ -43,7 +43,10 @@ internal static class MirrorLimits
 
     public static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>The interval for checking TTLs, and for updating the log index while no key changes.</summary>
+    /// <summary>
+    /// The interval at which the mirror checks for TTLs to extend and, while no key changes, updates the log index that
+    /// it stores in Redis.
+    /// </summary>
     public static readonly TimeSpan MaintenanceInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The interval at which an idle mirror refreshes its liveness key.</summary>
@@ -53,8 +56,8 @@ internal static class MirrorLimits
     public static readonly TimeSpan AliveMax = TimeSpan.FromSeconds(12);
 
     /// <summary>
-    /// How much longer than its lease a key lives in Redis if the node dies. While the node runs, the key is deleted
-    /// when the cluster deletes it.
+    /// How long a leased key stays in Redis after its lease would have expired, if the mirroring node dies. While the
+    /// node is running, it deletes the Redis key as soon as the cluster deletes the key.
     /// </summary>
     public static readonly TimeSpan LeaseGrace = TimeSpan.FromSeconds(10);
 

@@ -30,8 +30,9 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>
-    /// Throws if another node is mirroring to this target, or if Redis holds other data and takeover is not set. A
-    /// mistyped URL must not delete that data.
+    /// Throws if another node is mirroring to the same Redis location. Also throws if the location holds data that is
+    /// not this node's mirror, unless the mirror URL sets the takeover option. This keeps a mistyped URL from deleting
+    /// unrelated data.
     /// </summary>
     private async Task RequireOwnAsync(MirrorMetadata found, CancellationToken cancel)
     {
@@ -85,11 +86,13 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>
-    /// Returns a key under the mirror's prefix that this node cannot have written; null if there is none.
+    /// Searches Redis for a key under the mirror's prefix that this node cannot have written. Returns null if there is
+    /// no such key.
     /// </summary>
     /// <remarks>
-    /// A mirror whose metadata was evicted may hold keys that the cluster has since deleted. It is accepted if most of
-    /// its keys are still in the store.
+    /// If Redis has evicted the mirror's metadata, the remaining keys may include some that the cluster has since
+    /// deleted. In that case the method also returns null, provided that most of the Redis keys still exist in the
+    /// cluster.
     /// </remarks>
     private async Task<string?> FindForeignAsync(MirrorMetadata found, CancellationToken cancel)
     {
@@ -129,8 +132,8 @@ internal sealed partial class MirrorSession
     /// <summary>Whether Redis holds a revision of this cluster from which the history can be replayed.</summary>
     private async Task<bool> CanContinueAsync(MirrorMetadata found, CancellationToken cancel)
     {
-        // Also require this node's local record of having written the mirror. A recreated cluster has the same id, but
-        // not that record.
+        // A matching cluster id is not enough, because a cluster that was deleted and created again has the same id. So
+        // also require this node's local record that it wrote the mirror (_claim), which a recreated cluster lacks.
         if (found.Revision == 0 || found.Cluster != ClusterId || !_claim.IsMade())
         {
             return false;
@@ -141,8 +144,8 @@ internal sealed partial class MirrorSession
             return found.Revision >= _kvorum.Status.CompactedRevision;
         }
 
-        // Redis is ahead. Either this node has just started and lags, or the cluster was reset and never had that
-        // revision.
+        // Redis has a higher revision than this node. Either the node has just started and is still catching up, or the
+        // cluster was reset and never had that revision. A linearizable read tells which.
         return found.Revision <= (await CatchUpAsync(cancel).ConfigureAwait(false)).Revision;
     }
 
@@ -150,8 +153,9 @@ internal sealed partial class MirrorSession
         _kvorum.ReadAsync(new RangeQuery(new byte[1], default), Consistency.Linearizable, ConfirmMax, cancel);
 
     /// <summary>
-    /// Resumes at the revision stored in Redis. No TTL was extended during the pause, so Redis may have expired keys
-    /// with live leases. The mirror is incomplete until they are rewritten.
+    /// Resumes mirroring from the revision stored in Redis. While mirroring was interrupted no TTL was extended, so
+    /// Redis may have expired keys whose leases are still alive. The mirror counts as incomplete until the leased keys
+    /// have been written again.
     /// </summary>
     private async Task ContinueAsync(MirrorMetadata found, CancellationToken cancel)
     {
@@ -182,8 +186,8 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>
-    /// Starts a full resynchronisation. It deletes obsolete keys before writing any, because a full server accepts only
-    /// deletions.
+    /// Starts a full resynchronization. Obsolete keys are deleted before any key is written, because a Redis server
+    /// that is out of memory accepts only deletions.
     /// </summary>
     private async Task BeginFillingAsync(CancellationToken cancel)
     {
@@ -219,7 +223,10 @@ internal sealed partial class MirrorSession
         _progressAt = _sweptSince;
     }
 
-    /// <summary>Writes this process's session token, which fences off any previous writer.</summary>
+    /// <summary>
+    /// Makes this process the mirror's writer by storing its session token in Redis. After that, the writes of any
+    /// previous writer are rejected.
+    /// </summary>
     private async Task ClaimAsync(CancellationToken cancel)
     {
         _claim.Make();
@@ -233,10 +240,12 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>The mirror's metadata as found in Redis.</summary>
-    /// <param name="Cluster">Null when there is no mirror, or Redis evicted the key.</param>
-    /// <param name="Alive">The node that wrote within the last few seconds; null if none did.</param>
+    /// <param name="Cluster">
+    /// The id of the mirrored cluster. Null if there is no mirror, or Redis has evicted that key.
+    /// </param>
+    /// <param name="Alive">The node that wrote to the mirror within the last few seconds; null if none did.</param>
     /// <param name="Revision">
-    /// The mirror's revision, which leased keys may not have reached; 0 if the mirror is incomplete.
+    /// The revision that the mirror has reached, except possibly for keys with a lease; 0 if the mirror is incomplete.
     /// </param>
     private sealed record MirrorMetadata(string? Cluster, byte[]? Session, string? Alive, long Revision, string? Node);
 }

@@ -13,9 +13,12 @@ internal sealed class MirrorStatusPublisher(string target)
 
     public void Update(Func<MirrorStatus, MirrorStatus> change) => Volatile.Write(ref _current, change(Current));
 
-    /// <summary>Requests a comparison that starts after this call.</summary>
+    /// <summary>
+    /// Requests a comparison of the Redis mirror with the store. The comparison starts after this call.
+    /// </summary>
     /// <returns>
-    /// The request's number. It is done once <see cref="MirrorStatus.LastComparison"/> has at least that number.
+    /// The sequence number of the request. The comparison has finished once <see cref="MirrorStatus.LastComparison"/>
+    /// has this number or a higher one.
     /// </returns>
     public long AskForComparison() => Interlocked.Increment(ref _requestedComparisons);
 }

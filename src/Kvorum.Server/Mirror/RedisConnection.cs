@@ -24,7 +24,8 @@ internal readonly record struct RedisRequest(string Command, params object[] Arg
 
 /// <summary>One connection to a Redis server, for one caller at a time.</summary>
 /// <remarks>
-/// It never reconnects, because that would drop the mirror's WATCH and could hide a Redis restart that lost writes.
+/// It never reconnects by itself. A new connection would lose the Redis WATCH that guards the mirror's transactions,
+/// and could hide a restart of Redis in which writes were lost.
 /// </remarks>
 internal sealed class RedisConnection : IDisposable
 {

@@ -4,8 +4,9 @@ using Kvorum.Node;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Checks, while Redis is out of memory, whether the store's current data is no larger than at the revision that Redis
-/// holds. If so, a full resynchronisation may fit. The check scans every row, so it is throttled.
+/// Used while Redis is out of memory, to decide when to retry a full resynchronization. The data may fit again if the
+/// store is currently no larger than it was at the revision that Redis holds. Measuring the size scans every row, so
+/// the checks are rate-limited.
 /// </summary>
 internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
 {

@@ -3,12 +3,15 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.OnePort;
 
-/// <summary>Keeps Kestrel from losing the response of an HTTP/2 stream that it takes from its pool.</summary>
+/// <summary>
+/// Works around a Kestrel bug that loses the response of an HTTP/2 stream object reused from Kestrel's pool.
+/// </summary>
 /// <remarks>
-/// A window update that races with the last write of a response queues the stream's writer once more. Kestrel drops
-/// that entry, but leaves the writer marked as queued, also for the next request that uses it. That request is never
-/// queued, so not even its headers are sent (https://github.com/dotnet/aspnetcore/issues/53736). No public API can
-/// reset that flag or disable the pool, so this class clears the private field.
+/// If a window update races with the last write of a response, Kestrel queues the stream's writer one more time. It
+/// later discards that queue entry, but leaves the writer's <c>_isScheduled</c> flag set. When the next request reuses
+/// the stream, the writer appears to be queued already and is never queued, so not even the response headers are sent
+/// (https://github.com/dotnet/aspnetcore/issues/53736). No public API can reset the flag or disable the pool, so this
+/// class clears the private field.
 /// </remarks>
 internal static class ReusedStream
 {
@@ -16,7 +19,8 @@ internal static class ReusedStream
     private const string Assembly = ", Microsoft.AspNetCore.Server.Kestrel.Core";
 
     /// <summary>
-    /// The request middleware that clears the stale flag. It must run before anything is written to the response.
+    /// Creates the middleware that clears the stale <c>_isScheduled</c> flag of Kestrel's HTTP/2 stream writer. The
+    /// middleware must run before anything is written to the response.
     /// </summary>
     public static RequestDelegate Repair(RequestDelegate next)
     {
@@ -27,12 +31,14 @@ internal static class ReusedStream
             {
                 try
                 {
-                    // After a client reset the writer may really be queued, but queueing it twice is harmless.
+                    // If the client reset the previous stream, the flag may be correct and the writer really queued.
+                    // Clearing the flag is still safe, because queueing the writer twice is harmless.
                     Volatile.Write(ref IsScheduled(OutputOf(http.Features)), false);
                 }
                 catch (Exception e) when (e is MissingMemberException or TypeLoadException or InvalidCastException)
                 {
-                    // An embedding application may use a later Kestrel without these members. Stop trying.
+                    // An application that embeds the node may use a later version of Kestrel, which lacks these private
+                    // members. Disable the workaround.
                     Volatile.Write(ref isKnownKestrel, false);
                 }
             }

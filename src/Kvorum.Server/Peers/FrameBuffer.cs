@@ -15,7 +15,8 @@ internal sealed class FrameBuffer
     public bool TryAppend(ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload)
     {
         var needed = (long)_count + header.Length + payload.Length;
-        // An oversized frame may exceed the limit by itself, so only the bytes before it are checked.
+        // A payload larger than FrameBytesMax could exceed the buffer's limit on its own. For such a frame, check only
+        // the bytes that are already buffered.
         var isOversized = payload.Length > Node.PeerGate.FrameBytesMax;
         if ((isOversized ? _count : needed) > PeerLimits.OutgoingBytesMax)
         {

@@ -6,8 +6,9 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Notifies idle streams when users, roles or tokens change. It polls, which is enough because busy streams check their
-/// permissions before each response, and which coalesces bursts of logins.
+/// Notifies idle streams when users, roles or tokens change. Changes are detected by polling. The resulting delay is
+/// acceptable, because active streams check their permissions before each response anyway. Polling also turns a burst
+/// of logins into a single notification.
 /// </summary>
 internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
 {
@@ -66,8 +67,9 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
     }
 
     /// <summary>
-    /// Proposes the secret for member tokens. This is separate from enabling authentication, because an imported store
-    /// may already have it enabled.
+    /// Generates the secret for the tokens with which cluster members authenticate, and proposes it through Raft. This
+    /// is not done as part of enabling authentication, because in an imported store authentication may be enabled
+    /// already.
     /// </summary>
     private async Task CreateMemberSecretAsync()
     {

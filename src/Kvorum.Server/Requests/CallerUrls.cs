@@ -17,13 +17,15 @@ internal static class CallerUrls
         first.Scheme == second.Scheme && first.Port == second.Port && HostOf(first) == HostOf(second);
 
     /// <summary>
-    /// Returns the URL of another member that is on the same network as the URL that the client used.
+    /// Chooses which of another member's URLs a client should use: the URL that is on the same network as the URL at
+    /// which the client reached a node.
     /// </summary>
     /// <param name="used">The URL at which the client reached a node.</param>
-    /// <param name="own">The URLs that the reached node advertises.</param>
-    /// <param name="other">The URLs that the other member advertises.</param>
+    /// <param name="own">The URLs advertised by the node that the client reached.</param>
+    /// <param name="other">The member's advertised URLs, from which one is chosen.</param>
     /// <returns>
-    /// Null if the caller came through a proxy or a forwarded port, or the member has no URL of the same kind.
+    /// Null if <c>used</c> is not in <c>own</c> (the client came through a proxy or a forwarded port), or if no URL in
+    /// <c>other</c> corresponds to <c>used</c>.
     /// </returns>
     public static Uri? Counterpart(Uri used, Uri[] own, Uri[] other)
     {
@@ -41,7 +43,8 @@ internal static class CallerUrls
             found = onSameHost;
         }
 
-        // Reject a URL that both members advertise: it is a load balancer's, or each machine's own loopback address.
+        // Reject a URL that both members advertise, because it does not identify one member. It belongs to a load
+        // balancer, or is a loopback address that means a different machine on each member.
         return found is null || own.Any(url => AreSame(url, found)) ? null : found;
 
         bool IsAlike(Uri url) =>

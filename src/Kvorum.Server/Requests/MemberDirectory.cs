@@ -58,7 +58,9 @@ internal sealed class MemberDirectory(
             return null;
         }
 
-        // A client inside this container cannot reach the loopback URLs that other containers publish on the host.
+        // If the client connected over loopback but the other node's peer URL is not on loopback, the client is inside
+        // this node's container. From there it cannot reach the loopback URLs that other containers publish on the
+        // host.
         if (used.IsLoopback && request.HttpContext.Connection.LocalIpAddress is { } local && IPAddress.IsLoopback(local)
             && !IsOnLoopback(node))
         {
@@ -85,8 +87,9 @@ internal sealed class MemberDirectory(
     }
 
     /// <summary>
-    /// Returns the base URL for HTTP requests to a member: a placeholder host that the member client routes to its peer
-    /// port. In a lab the client URL is preferred, because a stopped node's peer port is closed.
+    /// Returns the base URL for this node's HTTP requests to another member. The URL has a placeholder host name, which
+    /// the HTTP client for member requests routes to that member's peer port. With fault injection (--lab), the
+    /// member's client URL is preferred, because a node whose Raft has been stopped has no open peer port.
     /// </summary>
     public string MemberUrlOf(ulong node) =>
         (_options.Lab is null ? null : ClientUrlBetweenNodes(node)) ?? $"http://{node:x16}{MemberDomain}";

@@ -27,8 +27,8 @@ internal sealed class TenantVisibility
     public IEnumerable<KeyPermission> Readable => _isOpen ? AllKeys : _user?.Readable ?? [];
 
     /// <summary>
-    /// Returns the readable parts of a range, starting at <paramref name="from"/>. An end of one zero byte means that a
-    /// part has no upper bound.
+    /// Returns the intersections of <c>range</c> with the readable key ranges, omitting keys before
+    /// <paramref name="from"/>. As in etcd, an <c>End</c> that is a single zero byte means no upper bound.
     /// </summary>
     public static IEnumerable<(ReadOnlyMemory<byte> First, ReadOnlyMemory<byte> End)> Clip(
         IEnumerable<KeyPermission> readable, RangeQuery range, ReadOnlyMemory<byte> from)

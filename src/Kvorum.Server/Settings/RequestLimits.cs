@@ -2,7 +2,9 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server;
 
-/// <summary>The limits that follow from etcd's max-request-bytes and max-txn-ops on one node.</summary>
+/// <summary>
+/// A node's request size limits, derived from its etcd-compatible settings max-request-bytes and max-txn-ops.
+/// </summary>
 internal sealed record RequestLimits(int RequestBytes, int TxnOperations)
 {
     /// <summary>
@@ -14,14 +16,15 @@ internal sealed record RequestLimits(int RequestBytes, int TxnOperations)
     public static RequestLimits Default { get; } = new(KvLimits.ValueBytesMax, Txn.OperationsMax);
 
     /// <summary>
-    /// The limits for commands. They are never below the defaults, which the node's own commands need.
+    /// The size limits for state machine commands. They are never lower than the defaults, because the commands that
+    /// the node itself proposes may be as large as the defaults allow.
     /// </summary>
     public CommandLimits Commands { get; } =
         new(Math.Max(RequestBytes, KvLimits.ValueBytesMax), Math.Max(TxnOperations, Txn.OperationsMax));
 
     /// <summary>
-    /// The largest gRPC message that is read. As in etcd, it has some slack, so that a slightly oversized request gets
-    /// a specific error.
+    /// The largest gRPC message that the node reads. As in etcd, it is somewhat above the request size limit, so that a
+    /// slightly oversized request is still read and can be refused with a specific error.
     /// </summary>
     public int MessageBytes => Commands.ValueBytes + (512 * 1024);
 
@@ -29,7 +32,8 @@ internal sealed record RequestLimits(int RequestBytes, int TxnOperations)
     public int JsonBytes => MessageBytes / 2 * 3;
 
     /// <summary>
-    /// The maximum fields and list items in a request: enough for the largest transaction with every field set.
+    /// The maximum total number of fields and list items in a request. It is enough for the largest transaction with
+    /// every field set.
     /// </summary>
     public int Fields => 16 * Commands.TxnOperationsTotal;
 

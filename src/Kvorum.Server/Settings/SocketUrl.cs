@@ -16,7 +16,9 @@ internal static class SocketUrl
     /// </summary>
     public static string PathOf(Uri url) => Uri.UnescapeDataString(url.AbsoluteUri.Split("://", 2)[^1]).TrimEnd('/');
 
-    /// <exception cref="FormatException">The message says what was expected.</exception>
+    /// <exception cref="FormatException">
+    /// The text is not a valid Unix socket URL. The message says what was expected.
+    /// </exception>
     public static Uri ParseUnix(string text)
     {
         const int PathBytesMax = 103; // The limit of sun_path on macOS; Linux allows 107.
@@ -34,8 +36,9 @@ internal static class SocketUrl
         : (new(SocketType.Stream, ProtocolType.Tcp), new DnsEndPoint(url.IdnHost, url.Port));
 
     /// <summary>
-    /// Connects, and honours cancellation even during DNS resolution, which .NET cannot interrupt on Unix and which can
-    /// take tens of seconds. After a cancellation the caller disposes the socket.
+    /// Connects a socket. Unlike <c>Socket.ConnectAsync</c>, it can be cancelled during DNS resolution, which .NET
+    /// cannot interrupt on Unix and which can take tens of seconds. After a cancellation, the caller must dispose the
+    /// socket.
     /// </summary>
     public static Task ConnectAsync(Socket socket, EndPoint address, CancellationToken cancel) =>
         socket.ConnectAsync(address, cancel).AsTask().WaitAsync(cancel);

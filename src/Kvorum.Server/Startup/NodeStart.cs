@@ -16,10 +16,13 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
     public IDisposable? WalLock { get; private set; }
 
     /// <summary>
-    /// Finishes an interrupted deletion, converts an etcd restore, and rejects a directory that no node can use.
+    /// Prepares the data directory for startup. Finishes deleting old data if a deletion was interrupted, converts
+    /// files that were restored with etcd's tools, and throws if the directory cannot be used by any node.
     /// </summary>
-    /// <returns>The options, in which the values from an etcd restore override the flags.</returns>
-    /// <exception cref="IOException">The message says what the directory holds, and what to do.</exception>
+    /// <returns>The options to start with. Values from an etcd restore override those from the flags.</returns>
+    /// <exception cref="IOException">
+    /// The directory is unusable. The message says what it contains, and what to do.
+    /// </exception>
     public static ServerOptions Prepare(ServerOptions options, ILogger logger, CancellationToken cancel)
     {
         if (new FormerFiles(options) is { IsBeingDeleted: true } obsolete)
@@ -35,12 +38,14 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
     }
 
     /// <summary>
-    /// Locks and reads a node's directory, and throws if its files alone show that the node must not start.
+    /// Locks and reads a node's data directory. Throws if the directory's contents show, without asking other nodes,
+    /// that the node must not start.
     /// </summary>
-    /// <exception cref="IOException">The directory is in use or unreadable, or does not fit the settings.</exception>
+    /// <exception cref="IOException">The directory is in use or unreadable, or does not match the settings.</exception>
     public static DirectoryState LockAndRead(ServerOptions options, StartLock held)
     {
-        // A new directory is locked later, so that a refused join leaves nothing behind.
+        // Lock the directory now only if it already holds a node. A new directory is locked later, so that no files are
+        // left behind if the cluster refuses to let this node join.
         if (DirectoryState.HasIdentityFile(options.DataPath))
         {
             held.Take();
@@ -56,7 +61,9 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
     }
 
     /// <summary>Determines the node's identity, asking other nodes where necessary, and saves it.</summary>
-    /// <exception cref="IOException">The directory or the cluster refuses this node, or no member responds.</exception>
+    /// <exception cref="IOException">
+    /// The data directory cannot be used for this node, the cluster refuses the node, or no member responds.
+    /// </exception>
     public async Task<MemberMetadata> RunAsync(DirectoryState state, CancellationToken cancel)
     {
         var start = state.CaseFor(options);
@@ -68,8 +75,8 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
                 .ConfigureAwait(false);
             if (forced is not null)
             {
-                // The conversion has replaced member.json and the identity file. The new identity has never connected
-                // to a peer, so it cannot have a duplicate.
+                // The conversion to a forced new cluster has replaced member.json and the identity file, so forget the
+                // old identity. The new identity has never connected to a peer, so no other node can be using it.
                 state = state with { Metadata = forced, Identity = null };
             }
         }
@@ -101,8 +108,8 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
     }
 
     /// <summary>
-    /// Runs the last steps of startup. Call it only after the node has opened, because opening can still reject the
-    /// directory.
+    /// Runs the last steps of startup. Call it only after the node has opened its data directory, because opening can
+    /// still fail and reject the directory.
     /// </summary>
     public static void Complete(ServerOptions options, MemberMetadata metadata, int memberCount, ILogger logger)
     {
@@ -113,7 +120,10 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
         }
     }
 
-    /// <summary>Locks a directory that held no node when this start began.</summary>
+    /// <summary>
+    /// Locks the data directory, unless it is already locked. A directory that held no node when this start began is
+    /// not locked until this call, so throws if another process has created a node in it since then.
+    /// </summary>
     private static void EnsureLocked(ServerOptions options, StartLock held)
     {
         if (held.IsHeld)

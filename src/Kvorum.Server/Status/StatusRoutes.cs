@@ -24,8 +24,9 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
     public static string NameOf(AlarmKind alarm) => alarm is AlarmKind.Corrupt ? "CORRUPT" : "NOSPACE";
 
     /// <summary>
-    /// Returns the disconnected voters that a node with a new data directory must hear from before it may vote. A
-    /// connected voter can also be awaited, if it has reported that it knew this node with another data directory.
+    /// A node with a new data directory must hear from certain voters (<c>AwaitedVoters</c>) before it may vote.
+    /// Returns those of them that are not connected. The others are connected but still awaited, which happens if a
+    /// voter has reported that it knew this node with a different data directory.
     /// </summary>
     public static ulong[] AbsentAwaitedVoters(NodeStatus status) =>
     [
@@ -34,7 +35,8 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
     ];
 
     /// <summary>
-    /// Builds the status that an ordinary user would get, without HTTP, because an embedded node may have no port.
+    /// Builds this node's status report as a non-root user would see it. The report is built in process and not
+    /// requested over HTTP, because an embedded node may not listen on any port.
     /// </summary>
     public static NodeReport OwnReport(ServerContext context, StatusSources sources, SelfReport health)
     {

@@ -19,14 +19,15 @@ internal static class Spans
     public static bool IsOn => Source.HasListeners();
 
     /// <summary>
-    /// Starts a span whose parent is the current span, or else <paramref name="remote"/>. Without either, it starts a
-    /// new trace. Call it from an async method, so that <see cref="Activity.Current"/> is restored when that returns.
+    /// Starts a span. Its parent is the current span if there is one, and otherwise <paramref name="remote"/>. If
+    /// neither exists, the span starts a new trace. Call this from an async method, so that
+    /// <see cref="Activity.Current"/> is restored when the async method returns.
     /// </summary>
     public static Activity? Start(
         string name, ActivityKind kind, ActivityContext remote, params KeyValuePair<string, object?>[] tags)
     {
-        // Ignore the activity that ASP.NET Core creates for logging even when it is not traced. As a parent it would be
-        // missing from the trace, or would switch sampling off.
+        // ASP.NET Core creates an activity for logging even when the request is not traced. Do not use that activity as
+        // the parent: the trace would refer to a span that is never exported, or the new span would not be sampled.
         if (Activity.Current is { OperationName: HostRequest, Source.Name: "" } untraced)
         {
             remote = remote == default ? ParseContext(untraced.ParentId, untraced.TraceStateString) : remote;

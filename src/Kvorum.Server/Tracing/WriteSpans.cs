@@ -46,7 +46,8 @@ internal sealed class WriteSpans(ProposalTimeline? shared)
     }
 
     /// <summary>
-    /// Adds the spans up to the commit. For a failed write, the stage that it had reached gets the error.
+    /// Adds the "queue" and "replicate" spans, which cover the write up to its commit. If the write failed, the error
+    /// is recorded on the span of the last stage that it reached.
     /// </summary>
     private void AddQueueAndReplication(NodeStatus status, string? errorType)
     {

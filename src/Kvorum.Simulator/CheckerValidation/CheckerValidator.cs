@@ -14,10 +14,14 @@ public sealed record CheckerValidationResult(
 /// </summary>
 public static class CheckerValidator
 {
-    /// <summary>The minimum number of histories with a planted anomaly, summed over all checkers.</summary>
+    /// <summary>
+    /// The minimum number of test histories that contain a deliberately inserted anomaly, summed over all checkers.
+    /// </summary>
     public const int PlantedMin = 1_000;
 
-    /// <summary>The number of correct operations that precede a planted anomaly.</summary>
+    /// <summary>
+    /// The number of correct operations in a generated history before the deliberately inserted anomaly.
+    /// </summary>
     public const int BeginningCount = 60;
 
     private static readonly (IHistoryChecker Judge, Differential Differential)[] _checkers =
@@ -28,7 +32,7 @@ public static class CheckerValidator
         (new ListAppendChecker(), Differential.ListAppend),
     ];
 
-    /// <summary>The number of different correct prefixes that each anomaly is tested with.</summary>
+    /// <summary>The number of different correct histories to which each anomaly is appended for testing.</summary>
     private static int Beginnings => (PlantedMin + PlantedAnomaly.All.Count - 1) / PlantedAnomaly.All.Count;
 
     /// <summary>Validates the checkers one at a time, as the result is enumerated.</summary>

@@ -19,7 +19,7 @@ internal static class HistoryMutation
                 break;
             case 1 when operation.Outcome == OperationOutcome.Done
                 && operation.Steps.Any(step => step.Kind == StepKind.CompareValue):
-                // A failed comparison returns no observations.
+                // Also clear the values that the steps read, because an operation whose comparison fails returns none.
                 changed[at] = operation with
                 {
                     Succeeded = !operation.Succeeded,

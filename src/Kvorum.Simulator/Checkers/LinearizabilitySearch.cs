@@ -1,9 +1,10 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A backtracking search for a linearization of one key's operations. Taking an operation applies it and removes it
-/// from a time-ordered event list. The search backtracks when it reaches the return of an operation that is not yet in
-/// the order. Visited combinations of taken operations and state are skipped.
+/// A backtracking search for a linearization of one key's operations. The invocations and returns of the operations
+/// form a list of events in time order. To "take" an operation means to append it to the linearization, apply it to the
+/// key's state, and remove its events from the list. The search backtracks when it reaches the return of an operation
+/// that it has not taken. It skips any combination of taken operations and state that it has visited before.
 /// </summary>
 /// <remarks>
 /// Three pruning rules avoid trying every order of concurrent writes. None changes the verdict.
@@ -65,13 +66,16 @@ internal sealed class LinearizabilitySearch
     /// <summary>The number of operations tried so far.</summary>
     public int Steps { get; private set; }
 
-    /// <summary>The number of operations in the longest valid order found.</summary>
+    /// <summary>The number of operations in the longest valid partial linearization found so far.</summary>
     public int LongestPrefix { get; private set; } = -1;
 
-    /// <summary>The key's state after the longest valid order.</summary>
+    /// <summary>The key's state at the end of the longest valid partial linearization found so far.</summary>
     public int LongestState { get; private set; }
 
-    /// <summary>The operation whose return event the search could not get past.</summary>
+    /// <summary>
+    /// The index of the operation at which the search got stuck: the search reached the operation's return without
+    /// being able to linearize it.
+    /// </summary>
     public int Blocked { get; private set; } = -1;
 
     public VerdictKind Run()
@@ -109,8 +113,14 @@ internal sealed class LinearizabilitySearch
         return VerdictKind.Valid;
     }
 
-    /// <summary>Takes a read-only operation that matches the current state (rule 3).</summary>
-    /// <returns>Null if there is none; false if the resulting search state was already visited.</returns>
+    /// <summary>
+    /// Appends to the linearization a read-only operation whose response matches the current state (rule 3 in the class
+    /// remarks).
+    /// </summary>
+    /// <returns>
+    /// True if an operation was appended. Null if there is no such operation, and false if the resulting search state
+    /// was already visited.
+    /// </returns>
     private bool? TryReader(int after)
     {
         for (var at = _events.First; after == 0 && at > 0 && !_events.IsReturn(at); at = _events.After(at))
@@ -124,7 +134,10 @@ internal sealed class LinearizabilitySearch
         return null;
     }
 
-    /// <summary>Adds to the order the first eligible operation whose call comes after the given event.</summary>
+    /// <summary>
+    /// Appends to the linearization the first eligible operation that was invoked after the event <c>after</c>. Returns
+    /// false if there is none.
+    /// </summary>
     private bool TryNext(int after)
     {
         var isHeldUp = false;
@@ -180,8 +193,9 @@ internal sealed class LinearizabilitySearch
     }
 
     /// <summary>
-    /// Adds an operation to the order. Returns false if that leads to a visited search state, or if an operation of
-    /// unknown outcome would neither change the value nor hide a blind write (rule 1).
+    /// Tries to append an operation to the linearization. Returns false if the resulting search state has already been
+    /// visited. Also returns false if the operation's outcome is unknown and appending it is useless: it neither
+    /// changes the value nor overwrites a pending blind write (see rule 1 in the class remarks).
     /// </summary>
     private bool TryTake(int at, int next, bool isForced)
     {
@@ -204,7 +218,8 @@ internal sealed class LinearizabilitySearch
 
     private void Take(int at, KeyOperation operation)
     {
-        // Operations that returned before this call must precede it, so their positions become final.
+        // Every operation that returned before this operation was invoked must precede it in the linearization, so mark
+        // the positions of those operations as final.
         for (var earlier = _events.First; earlier != at; earlier = _events.After(earlier))
         {
             if (_events.IsReturn(earlier))
@@ -281,11 +296,11 @@ internal sealed class LinearizabilitySearch
         }
     }
 
-    /// <param name="Event">The call of the operation taken.</param>
+    /// <param name="Event">The invocation event of the operation that was appended to the linearization.</param>
     /// <param name="State">The key's state before the operation.</param>
     /// <param name="IsForced">
-    /// Whether the operation is a read that matched the state and was taken immediately (rule 3), so that there is no
-    /// alternative to try.
+    /// Whether the operation is a read that was linearized immediately because it matched the state (rule 3 in the
+    /// class remarks). Backtracking then has no alternative to try at this position.
     /// </param>
     /// <param name="Changes">The size of the undo stack before the operation.</param>
     private readonly record struct Frame(int Event, int State, bool WasUnobserved, bool IsForced, int Changes);

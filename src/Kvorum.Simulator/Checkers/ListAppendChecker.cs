@@ -1,13 +1,14 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Elle's list-append check (Kingsbury and Alvaro, 2020). It infers the version order from the lists that were read,
-/// builds a dependency graph of the operations, and reports a cycle as a named anomaly (Adya, 1999).
+/// Implements the list-append check of Elle (Kingsbury and Alvaro, 2020). It infers the order of versions from the
+/// lists that were read, builds a dependency graph of the operations, and reports any cycle under the name of its
+/// anomaly (Adya, 1999).
 /// </summary>
 /// <remarks>
-/// It uses only list contents and times, not reported lengths or revisions. Keys that may have been overwritten or
-/// deleted are skipped, and local reads get no real-time edges. An operation of unknown outcome counts if a read saw
-/// one of its items.
+/// The check uses only list contents and operation times, not the reported lengths or revisions. It skips keys that may
+/// have been overwritten or deleted. Local reads, which may be stale, get no real-time edges in the graph. An operation
+/// with an unknown outcome is treated as applied if some read returned an item that it appended.
 /// </remarks>
 public sealed class ListAppendChecker : IHistoryChecker
 {

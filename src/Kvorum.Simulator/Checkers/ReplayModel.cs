@@ -36,7 +36,10 @@ internal sealed class ReplayModel
     /// <summary>The revision of the recorded contradiction.</summary>
     public long FailedRevision { get; private set; } = -1;
 
-    /// <summary>The operation that contradicts the model; −1 if no operation could have created the revision.</summary>
+    /// <summary>
+    /// The index of the operation whose response contradicts the model. It is -1 if the failure is instead that no
+    /// operation could have created <c>FailedRevision</c>.
+    /// </summary>
     public int FailedOperation { get; private set; } = -1;
 
     public string FailedAnomaly { get; private set; } = "";
@@ -44,7 +47,8 @@ internal sealed class ReplayModel
     public string FailedReason { get; private set; } = "";
 
     /// <summary>
-    /// Whether the last contradiction involves only keys that no search choice affects, so backtracking is useless.
+    /// Whether the last contradiction is certain, so that backtracking cannot remove it. That is the case if none of
+    /// the keys involved depends on a choice that the search has made (see <c>MarkUncertain</c>).
     /// </summary>
     public bool IsFailureCertain { get; private set; }
 
@@ -62,7 +66,10 @@ internal sealed class ReplayModel
         _undo.RemoveRange(mark, _undo.Count - mark);
     }
 
-    /// <summary>Records that the keys which this operation changes depend on a search choice.</summary>
+    /// <summary>
+    /// Marks the keys that this operation changes as uncertain: their values depend on a choice that the search has
+    /// made and may undo.
+    /// </summary>
     public void MarkUncertain(int index)
     {
         foreach (var step in _order.Compiled.Steps(index))
@@ -72,7 +79,8 @@ internal sealed class ReplayModel
     }
 
     /// <summary>
-    /// Records that no operation fits a revision, unless a failure at that revision or later is recorded.
+    /// Records as the failure that no operation could have created this revision. Does nothing if a failure is already
+    /// recorded at the same or a later revision.
     /// </summary>
     public void RecordMissing(long revision)
     {
@@ -84,7 +92,8 @@ internal sealed class ReplayModel
     }
 
     /// <summary>
-    /// Applies an operation as the candidate writer of a revision. Returns true if it fits and changes a key.
+    /// Tries an operation as the one that created <c>revision</c>, and applies it. Returns true if the operation is
+    /// consistent with the model and changes at least one key.
     /// </summary>
     public bool TryChange(int index, long revision)
     {

@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Checks a precondition of linearizable reads (K1) on one replica: a leader serves a read only after a majority has
-/// acknowledged a heartbeat sent after the request (thesis §6.4). Clocks and earlier rounds do not count.
+/// Checks on one replica a precondition of linearizable reads (property K1): a leader may serve a read only after a
+/// majority has acknowledged a heartbeat that was sent after the read request arrived (Raft thesis, §6.4). Neither a
+/// clock-based lease nor the acknowledgement of an earlier heartbeat is enough.
 /// </summary>
 internal sealed class ConfirmedReads
 {
@@ -48,7 +49,8 @@ internal sealed class ConfirmedReads
                 _asked.TryAdd((0, barrier.RequestId), _lastSent);
                 break;
             case Receive { Message: ReadIndexRequest request }:
-                // A duplicate request keeps the heartbeat round that was recorded for its first copy.
+                // Record the last heartbeat round that was sent before the request arrived. For a duplicate request,
+                // keep the round that was recorded when the request first arrived.
                 _asked.TryAdd((request.From.Value, request.RequestId), _lastSent);
                 break;
             case Receive { Message: HeartbeatReply reply } when reply.Term == term:

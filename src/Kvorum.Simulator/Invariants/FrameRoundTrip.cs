@@ -3,7 +3,10 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>R13: a decoded frame encodes to the same bytes again. Checked on one frame in eight.</summary>
+/// <summary>
+/// Checks invariant R13: decoding a frame and encoding it again gives the same bytes. Only every eighth frame is
+/// checked.
+/// </summary>
 internal sealed class FrameRoundTrip
 {
     private const int Every = 8;

@@ -45,8 +45,9 @@ internal static class LogKeepsCommitted
     }
 
     /// <summary>
-    /// Checks that the last entry which the replica reports matches the log writes that it issued, and that the entry
-    /// just before the start of its log is committed and belongs to that log.
+    /// Checks both ends of a replica's log against the log writes that the replica has issued. The last entry that the
+    /// replica reports must be the last entry written. The entry just before the log's first entry (<c>LogStart</c>)
+    /// must be committed and must agree with the written log.
     /// </summary>
     public static string? CheckEnds(int node, LogImage log, in ReplicaView view)
     {

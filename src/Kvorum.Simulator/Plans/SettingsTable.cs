@@ -13,8 +13,9 @@ internal static class SettingsTable
     private const long PerMinuteMax = 60_000;
 
     /// <summary>
-    /// The minimum length of the phase that injects faults, in microseconds. All nodes of a new cluster must have time
-    /// to connect before one is cut off, because otherwise the others wait for it.
+    /// The minimum duration of the fault injection phase, in microseconds. All nodes of a new cluster need time to
+    /// connect to each other before any node is isolated. Otherwise the remaining nodes would wait for the isolated
+    /// node before voting.
     /// </summary>
     private const long SafetyPhaseMin = 500_000;
 
@@ -26,11 +27,15 @@ internal static class SettingsTable
 
     private const long PhaseMax = 600_000_000;
 
-    /// <summary>The maximum mean delay of a message or sync. With much longer delays, no leader is elected.</summary>
+    /// <summary>
+    /// The upper limit for the mean delay of a message or disk sync. With much longer delays, no leader could be
+    /// elected.
+    /// </summary>
     private const long DelayMax = 100_000;
 
     /// <summary>
-    /// The maximum one-way latency. Above 150 ms a scenario must raise its timeouts, as an operator would.
+    /// The upper limit for the one-way network latency. A scenario with more than 150 ms must also raise the nodes'
+    /// timeouts, as an operator would.
     /// </summary>
     private const long DistanceMax = 500_000;
 
@@ -159,8 +164,9 @@ internal static class SettingsTable
     public static IReadOnlyList<Setting> All { get; } = [.. OfTheCluster, .. OfItsSurroundings];
 
     /// <summary>
-    /// The setting for the length of the phase that injects faults, which the shrinker halves. The lengths of the other
-    /// phases are deadlines, so shortening them would itself cause a liveness violation (V1).
+    /// The setting for the duration of the fault injection phase, which the shrinker halves to simplify a failing run.
+    /// The other phases must not be shortened: their durations are deadlines, so a shorter one would itself cause a
+    /// liveness violation (check V1).
     /// </summary>
     public static Setting SafetyPhase { get; } = All.First(setting => setting.Name == "safety-phase-us");
 

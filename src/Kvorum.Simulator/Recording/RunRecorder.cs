@@ -15,7 +15,10 @@ internal sealed class RunRecorder : WorldObserver
     /// <summary>The size of each node's event buffer, which is far more than one step produces.</summary>
     private const int RecordingBytes = 1024 * 1024;
 
-    /// <summary>The interval, in microseconds, at which messages lost on cut links are recorded as one count.</summary>
+    /// <summary>
+    /// Messages dropped on blocked links are counted, not recorded individually. This is the interval at which the
+    /// counts are recorded, in microseconds.
+    /// </summary>
     private const long LostInterval = 100_000;
 
     private readonly Stream _file;
@@ -306,7 +309,8 @@ internal sealed class RunRecorder : WorldObserver
     }
 
     /// <summary>
-    /// Writes a source's new events to the file. Doing so immediately keeps all sources' events in time order.
+    /// Writes an event source's new events to the file. Events are written as soon as they occur, so that the events of
+    /// all sources appear in the file in time order.
     /// </summary>
     private void Drain(Source source)
     {

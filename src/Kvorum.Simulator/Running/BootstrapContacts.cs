@@ -1,9 +1,9 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Tracks which initial voters have yet to connect to each other. A node with an empty log votes only after it has
-/// connected to all of them, because the ones that it has reached so far might have been wiped. The simulator must
-/// therefore not leave a node faulty while another still waits for it.
+/// Tracks which initial voters have not yet connected to each other. A node with an empty log does not vote until it
+/// has connected to every initial voter, because the voters that it has reached so far might have had their disks
+/// wiped. The simulator must therefore not leave a node faulty while another node is still waiting to connect to it.
 /// </summary>
 internal sealed class BootstrapContacts(SimNetwork network, SimNode[] nodes, FaultBudget faultBudget, int voters)
 {
@@ -15,7 +15,8 @@ internal sealed class BootstrapContacts(SimNetwork network, SimNode[] nodes, Fau
                 .Where(voter => voter != node.NodeSlot && !network.HaveMet(node.NodeSlot, voter));
 
     /// <summary>
-    /// Whether the node waits for a damaged or removed voter, so that it can vote only after a leader sends it entries.
+    /// Whether the node is waiting for its first contact with an initial voter that is damaged or has been removed.
+    /// That contact may never happen, so the node can vote only after a leader has sent it log entries.
     /// </summary>
     public bool IsAwaitingInVain(SimNode node) =>
         AwaitedBy(node).Any(voter => nodes[voter - 1] is { IsDamaged: true } or { IsInUse: false });

@@ -1,16 +1,20 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// The coverage counters that a sweep must reach for a pass to be meaningful. A missing counter reveals a fault that
-/// has stopped having an effect, or a setting that is no longer drawn.
+/// The coverage counters that must be non-zero after a sweep (a batch of simulations with different seeds) for a pass
+/// to be meaningful. A counter that stays at zero shows that an injected fault has stopped having an effect, or that
+/// the random generator never chooses some setting.
 /// </summary>
 /// <remarks>
-/// The list holds the counters that each of four 400-seed sweeps reached at least 10 times. Others are too rare to
-/// require, such as a lost log tail or a snapshot deleted during its transfer.
+/// A counter is listed if it was incremented at least 10 times in each of four sweeps of 400 seeds. Other events, such
+/// as a lost log tail or a snapshot deleted during its transfer, are too rare to require.
 /// </remarks>
 public static class ExpectedCoverage
 {
-    /// <summary>The smallest sweep that is checked, because a smaller one may miss counters by chance.</summary>
+    /// <summary>
+    /// The minimum number of seeds for which coverage is checked. With fewer seeds, some counters may stay at zero by
+    /// chance.
+    /// </summary>
     public const long SeedsMin = 1_000;
 
     public static IReadOnlyList<string> All { get; } =

@@ -93,8 +93,8 @@ internal sealed class FaultDriver
         _memberFaults.IsQuiet && _faultBudget.MayLoseData(node, _nodes) && !_meetings.NeedsToBegin(node);
 
     /// <summary>
-    /// Whether the node's process may be stopped now. If its disk has undetected damage, a restart would turn that into
-    /// data loss, so it may stop only while the cluster can tolerate the loss.
+    /// Whether the node's process may be stopped now. If the node's disk has undetected damage, a restart may lose
+    /// data, so the process may be stopped only while the cluster can tolerate that loss.
     /// </summary>
     public bool MayEnd(SimNode node) => !node.HasLatentDamage || MayLoseData(node);
 
@@ -266,7 +266,8 @@ internal sealed class FaultDriver
         var losesNewest = DiskFaults.IsTailLostUnseen(fault.Kind) || fault.Kind is FaultKind.StaleWrite;
         if (losesNewest && _memberFaults.HasChanged)
         {
-            // Skip the fault: it can drop the log's tail undetectably, and the tail might hold a membership change.
+            // Skip the fault, because it can remove the last log entries without the node detecting it, and those
+            // entries might include a membership change.
             return;
         }
 
@@ -322,7 +323,10 @@ internal sealed class FaultDriver
     private bool IsOfThisRun(FaultKind kind) =>
         _isBeyondTolerance ? !LossPlan.Spares(kind) : !LossPlan.IsLoss(kind);
 
-    /// <summary>Redirects a fault from nodes that are not in use to current members.</summary>
+    /// <summary>
+    /// Returns the fault with each target node that is not in use (a spare or removed node) replaced by a current
+    /// cluster member.
+    /// </summary>
     private Fault Aim(Fault fault)
     {
         if (fault.Nodes.All(slot => _nodes[slot - 1].IsInUse))

@@ -3,13 +3,15 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Picks just enough undamaged nodes to form a quorum in every membership that may take effect. For a node with an
-/// empty log, it adds the voters that the node must connect to before it votes.
+/// Picks the nodes to heal for the liveness phase: just enough undamaged nodes to form a quorum in every membership
+/// that may take effect. If a picked node has an empty log, the voters that it must connect to before it may vote are
+/// picked too.
 /// </summary>
 internal static class LiveQuorum
 {
     /// <param name="mayStillChange">
-    /// Whether a requested membership change may still start. Its quorum is unknown, so all undamaged nodes are picked.
+    /// Whether the cluster may still act on a requested membership change. If so, the future quorum is unknown, and all
+    /// undamaged nodes are picked.
     /// </param>
     public static List<int> Draw(
         IReadOnlyList<SimNode> nodes, SimRoster roster, BootstrapContacts meetings, bool mayStillChange,
@@ -39,7 +41,8 @@ internal static class LiveQuorum
     }
 
     /// <summary>
-    /// Lists the memberships that the leader may create at any time by promoting learners automatically.
+    /// Lists the memberships that could result from the leader promoting learners automatically, which it may do at any
+    /// time.
     /// </summary>
     private static IEnumerable<Membership> Promoted(Membership membership)
     {

@@ -21,10 +21,14 @@ internal sealed class MemberFaults(
     /// <summary>Whether a membership request is still waiting for its response.</summary>
     public bool IsWaiting => _operators.Waiting > 0;
 
-    /// <summary>Whether a requested membership change may still start.</summary>
+    /// <summary>
+    /// Whether a simulated operator has requested a membership change that the cluster may still act on.
+    /// </summary>
     public bool MayStillChange => !_operators.AreQuiet;
 
-    /// <summary>Whether no membership change is in progress or can still take effect.</summary>
+    /// <summary>
+    /// Whether no membership change is in progress, and no earlier request for one can still take effect.
+    /// </summary>
     public bool IsQuiet => _operators.AreQuiet && roster.IsSettled;
 
     /// <summary>Adds the run's initial learners.</summary>
@@ -57,8 +61,8 @@ internal sealed class MemberFaults(
                 return;
         }
 
-        // Skip the change if any node may have lost its log tail undetectably. The lost tail might contain the change,
-        // and no node could then know who may vote.
+        // Skip the membership change if any node may have lost its last log entries without being able to detect it.
+        // The lost entries might include the change, and then no node could be sure which nodes are voters.
         if (nodes.Any(node => node.IsTailInDoubt))
         {
             Skip();
@@ -85,12 +89,14 @@ internal sealed class MemberFaults(
     public void HandOver(SimProcess process, Action then) => _operators.Transfer(process, null, "handover", then);
 
     /// <summary>
-    /// Makes each node reachable at the address that the cluster uses for it, once no more moves are requested.
+    /// Makes each node reachable at the address that the cluster membership lists for it. Called after the simulated
+    /// operators have stopped requesting address changes.
     /// </summary>
     public void SettleAddresses() => _moves.Settle();
 
     /// <summary>
-    /// Advances address changes, and schedules each removed node's shutdown, sometimes with a restart before it.
+    /// Performs the next steps of any address changes in progress. Also schedules the shutdown of each node that has
+    /// been removed from the cluster; half of those nodes, chosen at random, are restarted once before the shutdown.
     /// </summary>
     public void Tend()
     {
@@ -201,7 +207,8 @@ internal sealed class MemberFaults(
     }
 
     /// <summary>
-    /// Sends a concurrent removal request through another node, for the same member or a different one.
+    /// While one removal request is in progress, sends a second one through another node. The second request removes
+    /// either the same member or a different one.
     /// </summary>
     private void RemoveConcurrently(SimNode busy, SimNode target, long number)
     {
@@ -250,8 +257,8 @@ internal sealed class MemberFaults(
     {
         if (roster.IsMember(member))
         {
-            // Move before updating the membership only with three or more voters. With fewer, no quorum would be left
-            // to commit the new address.
+            // Let the node change its address before the membership is updated only if there are three or more voters.
+            // With fewer, the voters that are still reachable would have no quorum to commit the new address.
             _moves.Plan(member, isMovedFirst: fault.Amount % 2 == 0 && roster.Committed.Voters.Length > 2);
         }
     }
@@ -276,8 +283,8 @@ internal sealed class MemberFaults(
     }
 
     /// <summary>
-    /// If the cluster refused to add a node, keeps the node for a later attempt. It can be reused because its data
-    /// directory has never belonged to a member.
+    /// If the cluster refused to add a node, returns the node to the spares so that a later attempt can add it. Reuse
+    /// is safe, because the node has never been a member and so has no member's data.
     /// </summary>
     private void Spare(SimNode node, OperatorOutcome response)
     {
@@ -324,8 +331,9 @@ internal sealed class MemberFaults(
     }
 
     /// <summary>
-    /// Whether an undamaged majority remains after removing the node. If a remaining voter is damaged, no other
-    /// membership change may be pending, because it could remove another node.
+    /// Whether <c>target</c> can be removed so that a majority of the remaining voters is undamaged. If any remaining
+    /// node is damaged, this also requires that no other membership change is pending, because that change could remove
+    /// an undamaged node.
     /// </summary>
     private bool MayLose(SimNode target)
     {

@@ -19,7 +19,9 @@ internal sealed class SimDisk(SimWorld world, int place)
     /// <summary>The disk's capacity in bytes. Growing a file beyond it fails with ENOSPC.</summary>
     public long Quota { get; set; } = long.MaxValue;
 
-    /// <summary>The end time and probability of injected ENOSPC errors on calls that write.</summary>
+    /// <summary>
+    /// If set, disk calls that write fail at random with ENOSPC, at the given rate and until the given time.
+    /// </summary>
     public (long Until, int PerMillion, RandomSequence Chance)? NoSpace { get; set; }
 
     /// <summary>Whether a read has ever failed, which a node may correctly treat as corruption.</summary>

@@ -83,8 +83,8 @@ internal sealed class SimNode
     public string Address { get; set; } = "";
 
     /// <summary>
-    /// Returns whether the node is also reachable at an address other than <see cref="Address"/>. Null until faults
-    /// have been healed.
+    /// A predicate that tells whether the node is also reachable at a given address other than <see cref="Address"/>.
+    /// It is null until the simulator has healed the injected faults.
     /// </summary>
     public Func<string, bool>? IsAlsoAt { get; set; }
 
@@ -146,7 +146,7 @@ internal sealed class SimNode
     /// <summary>How long the node stays down after a crash that is triggered by a disk operation or a send.</summary>
     public long DownAfterCrash { get; set; }
 
-    /// <summary>The planned kill before a sync; null if there is none.</summary>
+    /// <summary>A pending fault that will kill the process just before a disk sync; null if there is none.</summary>
     public PlannedKill? Kill { get; set; }
 
     /// <summary>
@@ -154,11 +154,14 @@ internal sealed class SimNode
     /// </summary>
     public bool HasLatentDamage { get; set; }
 
-    /// <summary>Whether a fault may have dropped the log's tail undetectably.</summary>
+    /// <summary>
+    /// Whether an injected fault may have removed the last entries of the log in a way that the node cannot detect.
+    /// </summary>
     public bool IsTailInDoubt { get; set; }
 
     /// <summary>
-    /// The fault that may make the next start recover less data without noticing; null if there is none.
+    /// The injected fault that may cause the node to lose data at its next start without detecting the loss; null if
+    /// there is none.
     /// </summary>
     public FaultKind? UndetectedLoss { get; set; }
 
@@ -174,7 +177,8 @@ internal sealed class SimNode
     public bool IsRunning => Process is not null;
 
     /// <summary>
-    /// Counts replacements of the data directory. Frames that were sent before a replacement are dropped.
+    /// The number of times that the node's data directory has been replaced. The simulated network drops frames that
+    /// were sent before the latest replacement.
     /// </summary>
     public int Directory { get; set; }
 
@@ -205,7 +209,8 @@ internal sealed class SimNode
         }
         catch (Exception e) when (e is IOException or InvariantException)
         {
-            // If a planned crash ended the process during startup, it has already been cleaned up.
+            // Process differs from process if a planned crash occurred during startup. The crash has then already
+            // cleaned up.
             if (Process == process)
             {
                 Ended(process, losesPower: false);
@@ -229,7 +234,9 @@ internal sealed class SimNode
         }
     }
 
-    /// <summary>Triggers the planned power loss during a disk operation.</summary>
+    /// <summary>
+    /// Crashes the node with a power loss. Called from the disk operation at which that fault was planned.
+    /// </summary>
     public void CrashHere()
     {
         World.Injected.Add("crash.disk.operation");
@@ -248,7 +255,8 @@ internal sealed class SimNode
     }
 
     /// <summary>
-    /// Consumes the power loss that is planned for this start. Returns the number of disk operations until then, or 0.
+    /// If a planned kill has occurred, removes it and returns how many disk operations the restarted process may
+    /// perform before the power fails. Returns 0 if no power loss is to occur during this start.
     /// </summary>
     public int TakePowerLoss()
     {
@@ -280,7 +288,7 @@ internal sealed class SimNode
             return;
         }
 
-        // Without a leadership transfer to wait for, the shutdown completes synchronously.
+        // With a zero timeout, StopAsync does not wait for a leadership transfer, so it must complete synchronously.
         var stop = process.Kvorum.StopAsync(TimeSpan.Zero);
         if (!stop.IsCompleted)
         {
@@ -316,8 +324,9 @@ internal sealed class SimNode
         _environment.Violate("node", $"node {NodeSlot} answered with an unexpected failure: {error}");
 
     /// <summary>
-    /// Describes any disk damage that the process found at startup; null if it found none. If a snapshot covers the
-    /// damaged log, startup repairs the log at once, so only the quarantined log files show the damage.
+    /// Describes any disk damage that the process found at startup; null if it found none. The node's status does not
+    /// always show the damage: if a snapshot covers the damaged part of the log, startup repairs the log at once. So
+    /// this also looks for log files that were moved to <c>wal.damaged</c>.
     /// </summary>
     private string? DamageFoundBy(SimProcess process) => process.Kvorum.Status.Damage ?? process.Kvorum.Status.Mending
         ?? Disk.Names.Keys.FirstOrDefault(path => path.Contains("/wal.damaged/", StringComparison.Ordinal));
@@ -342,13 +351,13 @@ internal sealed class SimNode
         if (IsOldBuild && reason is DataDirectoryException { NeedsNewerBuild: true })
         {
             World.Injected.Add("upgrade.rollback.refused");
-            IsOldBuild = false; // The operator upgrades the node, as the error message advises.
+            IsOldBuild = false; // Simulate the operator installing the new build, as the error message advises.
             return;
         }
 
         if (HasDiskFailed)
         {
-            return; // The disk error is temporary, so a later start may succeed.
+            return; // An injected disk error is temporary, so do not treat the failed start as permanent.
         }
 
         if (IsDamaged && reason is IOException)

@@ -9,7 +9,7 @@ internal enum SimPhase
     /// <summary>Faults are injected, and every response must be correct.</summary>
     Safety = 0,
 
-    /// <summary>Only a majority is healed, and it must serve requests.</summary>
+    /// <summary>Faults are healed on only a majority of the nodes, and that majority must serve requests.</summary>
     Liveness = 1,
 
     /// <summary>All nodes are healed, and their replicas must converge.</summary>
@@ -38,7 +38,7 @@ internal abstract class WorldObserver
     /// <summary>Virtual time in microseconds.</summary>
     protected long Now => World.Now;
 
-    protected SimWorld World { get; private set; } = null!; // Attached before the first event.
+    protected SimWorld World { get; private set; } = null!; // Never null in use: Attach sets it before the first event.
 
     public void Attach(SimWorld world, Action<string, string> violate)
     {
@@ -61,7 +61,9 @@ internal abstract class WorldObserver
     {
     }
 
-    /// <summary>Called when a node acknowledges a committed renewal that it has not applied yet.</summary>
+    /// <summary>
+    /// Called when a node responds to a lease renewal that is committed but that the node has not applied yet.
+    /// </summary>
     public virtual void RenewalAnswered(LogIndex index, long ttlSeconds)
     {
     }
@@ -113,7 +115,10 @@ internal abstract class WorldObserver
     {
     }
 
-    /// <summary>Called just before a fault beyond the cluster's tolerance destroys this node's data.</summary>
+    /// <summary>
+    /// Called just before a fault destroys this node's data, in a run that deliberately loses more data than the
+    /// cluster can tolerate.
+    /// </summary>
     public virtual void Lost(int node, Fault fault)
     {
     }

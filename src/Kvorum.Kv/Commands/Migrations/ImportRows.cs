@@ -3,16 +3,16 @@ using System.Buffers;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Imports complete revisions from a migration's source under their original numbers, and skips those that the store
-/// already has.
+/// Imports whole revisions from the cluster that is being migrated (the source), keeping their revision numbers.
+/// Revisions that the store already has are skipped.
 /// </summary>
 /// <remarks>
-/// The lease of an imported key is created with the maximum TTL, and is revoked once no key is attached to it. After
-/// the initial copy, a row that does not directly follow its key's previous version moves the migration to
+/// If an imported key has a lease, the lease is created with the maximum TTL, and is revoked once no key is attached to
+/// it. After the initial copy, each row must be the next version of its key; otherwise the migration moves to
 /// <see cref="MigrationPhase.Failed"/>.
 /// </remarks>
 /// <param name="After">
-/// The rows continue the source's history after this revision, which the store must have reached.
+/// The source revision that comes just before the imported rows. The store must already have reached it.
 /// </param>
 /// <param name="Rows">The rows in revision order, encoded by <see cref="Write"/>.</param>
 public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : MigrationCommand
@@ -126,7 +126,9 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
 
         if (revision > kv.Revision)
         {
-            kv.SkipTo(revision); // The last revision had only tombstones of missing keys.
+            // The last imported revision contained only deletions of keys that do not exist, so no write has advanced
+            // the store to it. Advance the revision explicitly.
+            kv.SkipTo(revision);
         }
 
         if (CompactRevision > kv.CompactedRevision && CompactRevision <= kv.Revision)
@@ -137,7 +139,10 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
         return true;
     }
 
-    /// <summary>Whether the row skips no revision and directly follows its key's previous version.</summary>
+    /// <summary>
+    /// Whether the row can be imported without a gap: its revision is at most one above the store's revision, and it is
+    /// the next version of its key.
+    /// </summary>
     private static bool ContinuesHistory(KvTransaction kv, in Row row)
     {
         var next = row.Header;

@@ -1,13 +1,15 @@
 namespace Kvorum.Kv;
 
-/// <summary>Begins a migration into an unused store, or advances its phase.</summary>
+/// <summary>
+/// Starts a data migration into a store that has not been used yet, or moves a running migration to its next phase.
+/// </summary>
 public sealed record SetMigration(Migration Next) : MigrationCommand
 {
     private const int LeaseBytes = 8 + 8;
 
     /// <summary>
-    /// For <see cref="MigrationPhase.Finished"/>: the source's leases, whose TTLs start when the command is applied. A
-    /// key whose lease is not listed never expires, as in etcd.
+    /// The leases of the source cluster, used when the next phase is <see cref="MigrationPhase.Finished"/>. Their TTLs
+    /// start when this command is applied. As in etcd, a key whose lease is not listed never expires.
     /// </summary>
     public IReadOnlyList<(long Id, long TtlSeconds)> Leases { get; init; } = [];
 
@@ -70,7 +72,8 @@ public sealed record SetMigration(Migration Next) : MigrationCommand
 
         if (Next.Phase is MigrationPhase.Following && kv.Migration is { Revision: var compacted })
         {
-            // Advance to the source's revision, since compaction may have removed the rows of its last revisions.
+            // Advance the store to the source's revision explicitly. The imported rows may not reach that revision,
+            // because compaction on the source may have removed the rows of its latest revisions.
             kv.SkipTo(Next.Revision);
             kv.Compact(Math.Max(compacted, kv.CompactedRevision));
         }
