@@ -51,7 +51,7 @@ public static class AspireKvorumExtensions
         configureSettings?.Invoke(settings);
         source = settings.ConnectionString == configured ? source : "KvorumClientSettings.ConnectionString";
 
-        // A null key registers and resolves the service without a key.
+        // If the service key is null, the keyed-service methods register and resolve an ordinary, unkeyed service.
         builder.Services.AddKeyedSingleton(
             key, (services, _) => Create(settings.ConnectionString, source, services, configureOptions));
         HostShutdown.AddTo(builder.Services);
@@ -127,8 +127,8 @@ public static class AspireKvorumExtensions
     }
 
     /// <summary>
-    /// An empty options type. Its validation at startup resolves the client, so that wrong settings fail before any
-    /// hosted service starts.
+    /// An empty options type that is validated at startup only in order to create the client. Wrong settings then cause
+    /// a failure before any hosted service starts.
     /// </summary>
     private sealed class StartupCheck;
 }

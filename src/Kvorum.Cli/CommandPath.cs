@@ -16,8 +16,8 @@ internal static class CommandPath
         parent.Subcommands.FirstOrDefault(child => child.Name == word || child.Aliases.Contains(word));
 
     /// <summary>
-    /// Whether a command name follows leading flags: true for '--debug status', which must not start a node, and false
-    /// for '--name status'.
+    /// Whether the arguments start with flags, followed by a command name. True for '--debug status', which must run
+    /// that command rather than start a node. False for '--name status', where "status" is the flag's value.
     /// </summary>
     public static bool FollowsFlags(Command root, string[] args) => args is [['-', ..], ..]
         && args.Zip(args.Skip(1)).Any(pair => root.Child(pair.Second) is not null

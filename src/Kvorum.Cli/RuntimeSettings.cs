@@ -11,7 +11,8 @@ namespace Kvorum.Cli;
 internal static partial class RuntimeSettings
 {
     /// <summary>
-    /// Re-executes this program with the 0x prefixes removed from DOTNET_GC variables. Returns if none has a prefix.
+    /// Re-executes this program with the 0x prefixes removed from the values of DOTNET_GC environment variables. It
+    /// does nothing if no value has such a prefix.
     /// </summary>
     public static void RestartIfIgnored(string[] args)
     {

@@ -90,7 +90,8 @@ internal sealed class KvorumCache(
 
         try
         {
-            // No other key uses the lease, and it would occupy the cluster's memory until it expires.
+            // Revoke the entry's lease. No other key uses it, and it would otherwise occupy the cluster's memory until
+            // it expires.
             await client.RevokeLeaseAsync(removed.LeaseId, options: null, token).ConfigureAwait(false);
         }
         catch (KvorumClientException)
@@ -115,8 +116,8 @@ internal sealed class KvorumCache(
     }
 
     /// <param name="mustRenew">
-    /// Whether a failure to renew the sliding expiration throws. A read only logs it, because it can still return the
-    /// value.
+    /// Whether to throw if the sliding expiration cannot be renewed. Reads pass false, so that the failure is only
+    /// logged and the value is still returned.
     /// </param>
     private async Task<CacheValue?> FindAsync(string key, bool mustRenew, CancellationToken cancel)
     {

@@ -11,7 +11,7 @@ public sealed partial class KvorumNode
 
     /// <summary>Does nothing, since no limit depends on which users are active. It exists for compatibility.</summary>
     [System.ComponentModel.EditorBrowsable(System.ComponentModel.EditorBrowsableState.Never)]
-#pragma warning disable CA1822, IDE0060 // A released member keeps its signature.
+#pragma warning disable CA1822, IDE0060 // A released public method must keep its signature.
     public void NoteActiveUser(string user)
 #pragma warning restore CA1822, IDE0060
     {
@@ -34,8 +34,9 @@ public sealed partial class KvorumNode
 
         if (!SupportsAuth && command.Identity is not null)
         {
-            // Drop the sender's identity, which older builds cannot decode. If this node lags and authentication is
-            // already enabled, the command is refused when it is applied.
+            // Drop the sender's identity, because older builds in the cluster cannot decode it. If this node is lagging
+            // and authentication is in fact already enabled, the state machine refuses the command for lack of an
+            // identity.
             command = command with { Identity = null };
         }
 
@@ -44,8 +45,8 @@ public sealed partial class KvorumNode
             return relayed;
         }
 
-        // An impaired node refuses writes, except lease renewals: once in the log, a renewal extends the lease even if
-        // this node cannot report the result.
+        // Refuse writes while this node is impaired, for example by a full disk. Lease renewals are exempt: once a
+        // renewal is in the log, it extends the lease even if this node cannot report the result.
         if (command is not LeaseRenew
             && _detector.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
         {

@@ -8,9 +8,9 @@ namespace Kvorum.Raft;
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// The most read rounds (heartbeat rounds that confirm leadership) in flight. A read cannot join a round that has
-    /// already started, so with only one it would first have to wait for that round to end. Many more rounds would only
-    /// spread the same reads over more messages.
+    /// The maximum number of read rounds (heartbeat rounds that confirm leadership) in flight. A read cannot join a
+    /// round that has already started, so with a limit of 1 it would first have to wait for that round to end. A much
+    /// higher limit would only spread the same reads over more messages.
     /// </summary>
     internal const int ReadRoundsMax = 4;
 
@@ -193,9 +193,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Fails read index requests after two election timeouts, and resends the newest request in case a message was
-    /// lost. The resent request keeps its id, because the reply may just be slow: it needs two round trips, each of
-    /// which may take up to an election timeout.
+    /// Fails the read index requests that have waited for two election timeouts, and resends the newest request in case
+    /// a message was lost. The resent request keeps its id, so that a slow reply to the original still counts. A reply
+    /// needs two round trips, each of which may take up to an election timeout.
     /// </summary>
     private void RetryFollowerReads()
     {

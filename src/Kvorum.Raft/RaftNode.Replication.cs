@@ -7,7 +7,9 @@ namespace Kvorum.Raft;
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>The size of one disk read of old entries, as a multiple of the size limit of a message.</summary>
+    /// <summary>
+    /// When old entries are read from disk for a peer, one read fetches enough to fill at most this many messages.
+    /// </summary>
     private const int FetchedMessages = 16;
 
     private void AppendOwn(EntryKind kind, ReadOnlyMemory<byte> payload)
@@ -38,13 +40,13 @@ public sealed partial class RaftNode
         CompleteReadRounds(lead);
         StartReadRounds(lead);
 
-        // Send TimeoutNow before the new commit index: peers ignore a leader once they know that its removal is
-        // committed.
+        // Send TimeoutNow before the new commit index. If this leader is being removed, peers ignore its messages once
+        // they learn that the removal is committed.
         FinishTransfer(lead);
 
-        // Send the commit index in a heartbeat of its own if the peer's clients are waiting for it. For a peer that
-        // only has watchers, do so only when everything is committed. In all other cases the next append or tick
-        // carries it.
+        // Send a peer the commit index in a separate heartbeat if its clients are waiting for that index. If the peer
+        // has only watchers waiting, send the heartbeat only once the whole log is committed. In all other cases, the
+        // next append or tick delivers the commit index.
         var isLast = _commit == _log.Last.Index;
         foreach (var peer in lead.Peers)
         {
@@ -150,8 +152,8 @@ public sealed partial class RaftNode
     {
         var messages = peer.State == ProgressState.Probe ? 1 : FetchedMessages;
 
-        // Read only as much as fits the peer's in-flight window, since the rest would have to be read again. The
-        // minimum prevents tiny reads.
+        // Read only as many bytes as fit the peer's in-flight window, because any more would have to be read again
+        // later. Read at least BytesMin, to avoid tiny reads.
         var freeBytes = Math.Max(peer.Inflight.FreeBytes, LinkWindow.BytesMin);
         var bytes = (int)Math.Min(messages * _options.AppendBytesMax, freeBytes);
         peer.IsFetching = true;
@@ -194,10 +196,13 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Returns how many fetched entries fit one message, or 0 if the peer needs other entries next.</summary>
+    /// <summary>
+    /// Returns how many of the entries read from disk fit into one message, or 0 if they do not start with the entry
+    /// that the peer needs next.
+    /// </summary>
     /// <remarks>
-    /// Each entry is checked by index and term (paper §5.3), because the disk may still hold a tail that has been
-    /// replaced.
+    /// Each entry's index and term are checked against the current log (paper §5.3), because the disk may still hold
+    /// entries that have since been overwritten.
     /// </remarks>
     private int CountSendable(PeerProgress peer, ReadOnlySpan<LogEntry> entries, out int bytes)
     {
@@ -373,7 +378,8 @@ public sealed partial class RaftNode
             }
         }
 
-        // The logs can match only before the rejected index, and at or before the follower's hint.
+        // Choose the next index to probe. The last entry on which the logs match is before the rejected index, and no
+        // later than the entry in the follower's hint.
         var agree = LogIndex.Min(_log.LastAtMost(reply.Hint.Index, reply.Hint.Term).Index.Next, reply.Match);
         if (!peer.Peer.MayVote && reply.Match <= peer.Match)
         {
@@ -392,8 +398,8 @@ public sealed partial class RaftNode
                 peer.BecomeProbe(agree);
                 if (peer.Next == refused)
                 {
-                    // The peer rejects an entry that it once acknowledged. Wait a heartbeat interval, to avoid a busy
-                    // loop.
+                    // The peer has rejected an entry that it acknowledged earlier. Pause for a heartbeat interval, to
+                    // avoid resending in a busy loop.
                     peer.IsPaused = true;
                     peer.LastProgressAt = _now;
                 }
@@ -423,10 +429,11 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Handles the discovery that this node has lost durable entries. A heartbeat's commit index never exceeds what
-    /// this node acknowledged. If that entry is missing, the log's last record was corrupted or the disk was restored
-    /// from an older copy. The node may have forgotten a vote too, so it stops voting until the leader promotes it
-    /// again. Its reply makes the leader repeat the consistency check on the remaining log.
+    /// Handles a heartbeat that shows that this node has lost durable entries. A heartbeat's commit index never exceeds
+    /// what this node has acknowledged. So if the entry at that index is missing, the log's last record was corrupted
+    /// or the disk was restored from an older copy. The node may have forgotten a vote too, so it stops voting until
+    /// the leader promotes it again. The node's reply makes the leader repeat the consistency check on the remaining
+    /// log.
     /// </summary>
     private void OnTailLost(Heartbeat heartbeat)
     {

@@ -7,17 +7,18 @@ namespace Kvorum.Raft;
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>The most additional entries that log truncation retains for peers that are catching up.</summary>
+    /// <summary>The maximum number of additional log entries retained for peers that are catching up.</summary>
     internal const ulong LaggardEntriesMax = 1_000_000;
 
     /// <summary>
-    /// The most additional log bytes retained for peers that are catching up, unless twice the snapshot's size is more.
+    /// The maximum number of additional log bytes retained for peers that are catching up. If twice the snapshot's size
+    /// is larger, that is the limit instead.
     /// </summary>
     private const long LaggardBytesMax = 1024L * 1024 * 1024;
 
     /// <summary>
-    /// If a peer falls silent during a snapshot transfer, the leader retains the log for it for one election timeout
-    /// per this many bytes of the snapshot.
+    /// Determines how long the leader retains log entries for a peer that stops responding during a snapshot transfer.
+    /// The time, in election timeouts, is the snapshot's size divided by this number.
     /// </summary>
     private const ulong BytesPerTimeoutAwaited = 4 << 20;
 
@@ -32,9 +33,9 @@ public sealed partial class RaftNode
     private (NodeId Leader, SnapshotDescriptor Snapshot)? _incoming;
 
     /// <summary>
-    /// The snapshot whose chunks the host is storing. Any chunk, even an empty probe, may complete the file and make
-    /// the host install it. Until the host has reported on every chunk, this replica therefore applies no entries, does
-    /// not campaign, and accepts no other transfer.
+    /// The snapshot whose chunks the host (the code that does Raft's I/O) is writing to disk. Any chunk, even an empty
+    /// one, may complete the file and make the host install the snapshot. So until the host has reported the result of
+    /// every chunk, this replica applies no entries, starts no election, and accepts no other transfer.
     /// </summary>
     private SnapshotDescriptor? _installing;
 
@@ -46,8 +47,8 @@ public sealed partial class RaftNode
         var last = taken.Snapshot.LastIncluded;
         if (_snapshot is { } old && last.Index < old.LastIncluded.Index)
         {
-            // Ignore this snapshot: a newer one has arrived from the leader. A snapshot with the same index as the
-            // current one is not ignored, since its file has replaced the old file.
+            // Ignore this snapshot, because a newer one has arrived from the leader meanwhile. A snapshot with the same
+            // index as the current one must not be ignored, because its file has replaced the current one's file.
             return;
         }
 
@@ -63,8 +64,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Lowers the truncation index to retain the entries that live, lagging peers need. Otherwise such a peer could
-    /// need one snapshot after another. The retention is limited, to bound disk usage.
+    /// Lowers the index up to which the log is truncated, to retain the entries that lagging but responsive peers still
+    /// need. Otherwise such a peer could need one snapshot after another. The retention is limited, to bound disk
+    /// usage.
     /// </summary>
     private LogIndex KeepForLaggards(LogIndex upTo, long snapshotBytes)
     {
@@ -81,8 +83,8 @@ public sealed partial class RaftNode
             if (IsAwaited(peer) && needed >= _log.Start.Index && needed < upTo)
             {
                 kept = LogIndex.Min(kept, needed);
-                // The new snapshot may be tiny, if the engine stores the state in its own files. So also base the limit
-                // on the size of the snapshot that was sent to the peer.
+                // Also base the retention limit on the size of the snapshot that was sent to the peer. The new local
+                // snapshot may be tiny, if the storage engine keeps the state in its own files.
                 snapshotBytes = Math.Max(snapshotBytes, (long)peer.SnapshotBytes);
             }
         }
@@ -234,7 +236,8 @@ public sealed partial class RaftNode
             }
 
             // The log already has every entry that the snapshot covers, so keep the log (paper §7, Fig. 13 rule 6) and
-            // skip the snapshot. It covers only committed entries, so advancing the commit index is enough.
+            // do not install the snapshot. A snapshot covers only committed entries, so advancing the commit index has
+            // the same effect.
             AdvanceCommit(last.Index);
             _incoming = null;
             _effects.AddSendAfterSync(Installed(install.From, last, install.Snapshot.Length));

@@ -4,7 +4,10 @@ namespace Kvorum.RocksDb;
 /// <param name="isCompressed">Whether the database compresses its files. If not, the ratio stays 1.</param>
 internal sealed class CompressionRatio(Database database, bool isCompressed)
 {
-    /// <summary>File bytes per raw byte, at most 1, averaged over live rows, history and waste.</summary>
+    /// <summary>
+    /// The size on disk divided by the uncompressed size; at most 1. It is averaged over everything in the files:
+    /// current rows, history, and obsolete data that RocksDB has not removed yet.
+    /// </summary>
     private double _ratio = 1;
 
     /// <summary>The size of the files when the ratio was last measured.</summary>

@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// The state that one publish made visible, as a reference-counted RocksDB snapshot. Each open view holds a reference,
-/// and so does the engine until it publishes a newer state.
+/// One version of the engine's state that is visible to readers, held as a reference-counted RocksDB snapshot. Each
+/// open view holds a reference, and so does the engine until it publishes a newer version.
 /// </summary>
 internal sealed class PublishedRocksState
 {
@@ -31,7 +31,8 @@ internal sealed class PublishedRocksState
     public ScanCaches Caches { get; }
 
     /// <summary>
-    /// A sequence number that increases with each snapshot, even if maintenance takes one at the same revision.
+    /// A sequence number that increases with each new RocksDB snapshot. It increases even if the revision is unchanged,
+    /// as when background maintenance takes a snapshot.
     /// </summary>
     public required long Number { get; init; }
 
@@ -61,7 +62,9 @@ internal sealed class PublishedRocksState
         return new Iterator(Database, _snapshot, start, end, skipsMax, isFullScan);
     }
 
-    /// <summary>A cursor over the newest rows or the history of a range.</summary>
+    /// <summary>
+    /// Opens a cursor over a key range, either in the table of each key's latest version or in the history table.
+    /// </summary>
     public Cursor OpenCursor(Table table, in KeyRange range, bool isFullScan = false)
     {
         var (start, end) = Keys.Bounds(State.Generation, table, range);
@@ -69,8 +72,9 @@ internal sealed class PublishedRocksState
     }
 
     /// <summary>
-    /// Returns the cached runs of deletion markers that are valid for this snapshot. That is the current cache, unless
-    /// a later snapshot has added a run to it. In that case it is the cache as it was when this snapshot was taken.
+    /// Returns the cached key ranges that contain only RocksDB deletion markers, as valid for this snapshot. Normally
+    /// that is the current cache. If a reader of a later snapshot has added a range to it, this returns the cache as it
+    /// was when this snapshot was taken.
     /// </summary>
     public DeletedRangeSet KnownMarkers(Table table)
     {

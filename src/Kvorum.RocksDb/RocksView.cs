@@ -3,7 +3,9 @@ using Kvorum.Raft;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>A view of a <see cref="RocksEngine"/>, which holds a reference to one published state.</summary>
+/// <summary>
+/// A read-only view of a <see cref="RocksEngine"/>. The view holds a reference to one <c>PublishedRocksState</c>.
+/// </summary>
 internal sealed class RocksView(PublishedRocksState published) : IEngineView
 {
     private PublishedRocksState? _published = published;
@@ -145,7 +147,7 @@ internal sealed class RocksView(PublishedRocksState published) : IEngineView
 
     public void Dispose() => Interlocked.Exchange(ref _published, null)?.Release();
 
-    /// <summary>Visits the newest rows, starting at the cursor's position.</summary>
+    /// <summary>Visits the latest version of each key, starting at the cursor's position.</summary>
     internal static void ScanNewest<TVisitor>(
         IForwardCursor cursor, bool isAtKey, RowReader reader, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
@@ -160,7 +162,7 @@ internal sealed class RocksView(PublishedRocksState published) : IEngineView
         open.Database.Get(open.Reads, Keys.Plain(open.State.Generation, Table.Newest, key));
 
     /// <returns>
-    /// False if the change is at the compacted revision, and a later change in that revision superseded it.
+    /// False if the change was made at the compacted revision, and the same revision changed the key again afterwards.
     /// </returns>
     private static bool TryGetChange(
         PublishedRocksState open, ReadOnlySpan<byte> key, Revision revision, bool isDelete, out Row row)
@@ -205,8 +207,8 @@ internal sealed class RocksView(PublishedRocksState published) : IEngineView
         using var values = new ValueCursor(open, range, isFullScan);
         var reader = open.Reader.InOrder(values);
 
-        // A tombstone at the compacted revision is visible unless the same revision put the key again, so hold it back
-        // until the next row is known.
+        // Delay visiting a tombstone at the compacted revision until the next row is known. The tombstone must be
+        // omitted if the same revision put the key again.
         byte[]? waitingKey = null;
         var waiting = default(RowHeader);
         var wantsMore = true;

@@ -2,7 +2,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Decodes the stored rows of one view, or of the writer.</summary>
+/// <summary>Decodes stored rows, either for one reader's view or for the engine's writer.</summary>
 /// <param name="openCursor">Opens a cursor over [start, end) in the state that the rows come from.</param>
 /// <param name="copy">Copies a stored value from the state that the rows come from.</param>
 internal sealed class RowReader(
@@ -16,7 +16,8 @@ internal sealed class RowReader(
     public uint Generation => generation;
 
     /// <summary>
-    /// Returns a reader that fetches large values through the cursor, for rows that are read in stored order.
+    /// Returns a reader that fetches large values through the given cursor instead of by point lookups. Use it when
+    /// rows are read in the order in which they are stored.
     /// </summary>
     public RowReader InOrder(ValueCursor values) =>
         new(generation, openCursor, (stored, destination) => values.MoveTo(stored) is { } cursor
@@ -55,7 +56,8 @@ internal sealed class RowReader(
     }
 
     /// <summary>
-    /// Assembles a list from the rows before a delta. They are adjacent in the history table, so one seek finds them.
+    /// Rebuilds a list value from the rows that precede a delta row. Those rows are adjacent in the history table, so
+    /// one seek finds them all.
     /// </summary>
     private sealed class Chain(RowReader reader, byte[] start, Func<byte[], byte[], IForwardCursor> openCursor)
         : DeltaChain

@@ -3,18 +3,19 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Fetches a scan's large values, which are stored in the same order as its rows. Advancing an iterator is cheaper than
-/// a point lookup, but seeking costs more, because it reads a block from every level.
+/// Fetches a scan's large values, which are stored separately from its rows but in the same order. Advancing an
+/// iterator is cheaper than a point lookup. Seeking the iterator costs more than a point lookup, because it reads a
+/// block from every level.
 /// </summary>
 /// <param name="isFullScan">
-/// Whether the scan reads nearly all versions, so that it rarely skips a value. Other scans switch to point lookups at
-/// the first gap, to avoid decompressing old versions that they do not need.
+/// Whether the scan reads nearly all versions, so that it rarely skips a value. Other scans switch to point lookups as
+/// soon as they have to skip values, to avoid decompressing old versions that they do not need.
 /// </param>
 internal sealed class ValueCursor(PublishedRocksState published, KeyRange range, bool isFullScan) : IDisposable
 {
     /// <summary>
-    /// The number of deletion markers after which the iterator gives up, so that a run of deleted values is handled
-    /// like any other gap.
+    /// The number of RocksDB deletion markers that one move of the iterator may skip before it gives up. A long run of
+    /// deleted values is then handled like any other run of values that the scan does not need.
     /// </summary>
     private const int SkipsMax = 8;
 

@@ -11,12 +11,16 @@ internal static class AuthErrors
 
     /// <summary>Whether the error means that the request had no effect, and may succeed with a new token.</summary>
     /// <remarks>
-    /// The invalid-token error is matched without its prefix, which is "auth" in etcd's maintenance calls.
+    /// The "invalid auth token" error is matched without its prefix, because etcd's maintenance calls use the prefix
+    /// "auth" instead of "etcdserver".
     /// </remarks>
     public static bool NeedsLogin(string detail) => Is(detail, NoUser)
         || Is(detail, ": invalid auth token") || Is(detail, "etcdserver: revision of auth store is old");
 
-    /// <summary>The exception for a status message or a watch's cancel reason; null for other errors.</summary>
+    /// <summary>
+    /// Converts an authentication or permission error to an exception; returns null for any other error. <c>detail</c>
+    /// is a gRPC status message or a watch's cancel reason.
+    /// </summary>
     public static KvorumRefusedException? RefusalOf(string detail, string what = "request") => detail switch
     {
         _ when detail.Contains(KvorumMetadata.AuthRequired, StringComparison.Ordinal) =>

@@ -19,7 +19,8 @@ internal enum FailureCauses
     UntrustedIssuer = 4,
 
     /// <summary>
-    /// Some other web server responded. A node would support HTTP/2, and include an explanation in each 404.
+    /// A web server other than a Kvorum node responded: it does not support HTTP/2, or it sent a 404 without the
+    /// explanation that a node always includes.
     /// </summary>
     NotANode = 8,
 
@@ -39,10 +40,15 @@ internal enum FailureCauses
     NodeDidNotStart = 512,
 }
 
-/// <summary>Thrown by a certificate validation callback for <see cref="FailureCauses.UntrustedIssuer"/>.</summary>
+/// <summary>
+/// Thrown by a certificate validation callback to report the cause <see cref="FailureCauses.UntrustedIssuer"/>.
+/// </summary>
 internal sealed class UntrustedIssuerException(string? message) : AuthenticationException(message);
 
-/// <summary>A failed attempt outside of a call with failover.</summary>
+/// <summary>
+/// Reports a failed attempt at one endpoint, for requests that do not go through the client's usual retry and failover
+/// logic.
+/// </summary>
 internal sealed class AttemptFailedException(string message, FailureCauses causes) : IOException(message)
 {
     public FailureCauses Causes => causes;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Client;
 
-/// <summary>Everything the client logs. Ids 4000–4179, never reused.</summary>
+/// <summary>All log messages of the client. Their event ids are 4000–4179, and an id is never reused.</summary>
 internal static partial class Log
 {
     [LoggerMessage(EventId = 4000, Message = "{Endpoint} failed to serve {Method}: {Problem}. Retrying.")]

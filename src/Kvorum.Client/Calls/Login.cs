@@ -7,8 +7,8 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// A client's credentials and the token that its calls share. A login is part of an attempt at one endpoint, so it
-/// has the failover, timeout and error messages of the call that needs it.
+/// Holds a client's credentials and the token that its calls share. A call that needs a token logs in as part of its
+/// attempt at one endpoint. The login therefore uses that call's failover, timeout and error messages.
 /// </summary>
 internal sealed class Login(KvorumClientOptions options)
 {
@@ -16,8 +16,8 @@ internal sealed class Login(KvorumClientOptions options)
     public const int RenewalsMax = 3;
 
     /// <summary>
-    /// The token to send while authentication is off. Nodes reject it once authentication is on, whereas a request
-    /// without a token would run as the client certificate's user.
+    /// A dummy token to send while authentication is off. Once authentication is enabled, nodes reject it, which makes
+    /// the client log in. A request without any token would instead run as the user named in the client certificate.
     /// </summary>
     public const string Placeholder = "none";
 
@@ -42,8 +42,8 @@ internal sealed class Login(KvorumClientOptions options)
     private volatile Refusal? _reported;
 
     /// <summary>
-    /// When <see cref="TryLogInBlocking"/> last failed, per endpoint. It cannot tell a wrong password from an
-    /// unavailable node, so its failures are recorded separately and do not affect other calls.
+    /// The time of the last failure of <see cref="TryLogInBlocking"/> at each endpoint. That method cannot tell a wrong
+    /// password from an unavailable node, so its failures are recorded separately here, and do not affect other calls.
     /// </summary>
     private readonly ConditionalWeakTable<Endpoint, StrongBox<long>> _failedAt = [];
 
@@ -64,7 +64,10 @@ internal sealed class Login(KvorumClientOptions options)
         CancellationToken cancel) =>
         options.User is null ? send(options.Token, limit) : AttemptAsUserAsync(endpoint, limit, isLocal, send, cancel);
 
-    /// <summary>The token for a stream; null without a user.</summary>
+    /// <summary>
+    /// Returns the token for opening a stream, and logs in first if necessary. If no user is configured, it returns the
+    /// token from the options, which may be null.
+    /// </summary>
     /// <exception cref="IOException">The endpoint could not serve the login.</exception>
     /// <exception cref="KvorumRefusedException">The password is wrong.</exception>
     public async Task<string?> TokenAsync(Endpoint endpoint, CancellationToken cancel) => options.User is null
@@ -82,9 +85,13 @@ internal sealed class Login(KvorumClientOptions options)
         : Volatile.Read(ref _token) is { } token and not Placeholder ? token
         : endpoint.IsEtcd ? null : Placeholder;
 
-    /// <summary>Logs in without the thread pool. Throws as <see cref="BlockingCall.Run"/> does.</summary>
+    /// <summary>
+    /// Logs in synchronously, without using the thread pool. Throws the same exceptions as
+    /// <see cref="BlockingCall.Run"/>.
+    /// </summary>
     /// <param name="token">
-    /// The new token. After a failure, it is the value that works if authentication is now off.
+    /// The new token. If the login fails, it is the value to send while authentication is off, in case that is why the
+    /// login failed.
     /// </param>
     /// <returns>Whether another attempt may succeed.</returns>
     public bool TryLogInBlocking(Endpoint endpoint, TimeSpan limit, out string? token)

@@ -18,9 +18,9 @@ public sealed class DistributedSet<T>
     where T : notnull
 {
     /// <summary>
-    /// The value stored for a member whose key omits its public fields because they have their defaults. It
-    /// distinguishes the key from one that a release up to 0.3 wrote, which has an empty value and matches members with
-    /// any field values.
+    /// The value to store when a member's public fields all have their defaults, and are therefore omitted from its
+    /// key. Releases up to 0.3 wrote the same key with an empty value, whatever the fields contained, so an empty value
+    /// matches a member with any field values. This value tells the two cases apart.
     /// </summary>
     private const string Exact = "exact";
 
@@ -123,15 +123,15 @@ public sealed class DistributedSet<T>
         _client.DeleteAsync(_range, options: null, cancel);
 
     /// <summary>
-    /// Starts a transaction with the condition that a release up to 0.3 stored a member under this key, which means
-    /// that its value is empty. The condition fails for a missing key.
+    /// Starts a transaction with the condition that this key exists and has an empty value, which is how releases up to
+    /// 0.3 stored a member. The condition fails for a missing key.
     /// </summary>
     private static Transaction IfStored(Bytes former) => new Transaction().If(Condition.Value(former, ""));
 
     /// <summary>
-    /// Finds the keys under which release 0.4 stored the member, including its fields that are marked as not
-    /// serialized. Such a field may hold a secret, so the keys are read separately: as conditions of a write, they
-    /// would be recorded in the cluster's log.
+    /// Finds the keys under which release 0.4 stored this member. That release included the member's fields that are
+    /// marked as not serialized in the key. Such a field may hold a secret, so each key is checked with a separate
+    /// read. Using the keys as conditions of a write would record them in the cluster's log.
     /// </summary>
     private async Task<List<Bytes>> FindMarkedAsync(MemberBytes keys, CancellationToken cancel)
     {

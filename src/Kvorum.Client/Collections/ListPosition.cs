@@ -1,7 +1,7 @@
 namespace Kvorum.Client;
 
 /// <summary>The position of an item in a <see cref="DistributedList{T}"/>. Later items have higher positions.</summary>
-/// <param name="Revision">The revision of the store that appended it.</param>
+/// <param name="Revision">The store's revision at which the item was appended.</param>
 /// <param name="Index">The zero-based index among the items that were appended together.</param>
 public readonly record struct ListPosition(long Revision, int Index) : IComparable<ListPosition>
 {

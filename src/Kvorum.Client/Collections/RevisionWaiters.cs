@@ -34,7 +34,8 @@ internal sealed class RevisionWaiters
     }
 
     /// <param name="replaced">
-    /// Fires when the cluster is restored or replaced, after which the revision satisfies no waiter.
+    /// Cancelled when the cluster is restored from a backup or replaced. From then on, <c>revision</c> is out of date
+    /// and does not complete any wait.
     /// </param>
     public void Reached(long revision, CancellationToken replaced = default)
     {

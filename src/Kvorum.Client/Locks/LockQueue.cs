@@ -21,9 +21,12 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     /// <summary>Called with the key of the preceding contender when a wait begins.</summary>
     public Action<KeyValue>? OnWaiting { get; set; }
 
-    /// <summary>Joins the queue, and waits until this contender is a holder.</summary>
+    /// <summary>
+    /// Joins the queue, and waits until this contender acquires the lock, a semaphore slot or the leadership.
+    /// </summary>
     /// <param name="value">
-    /// The value that an election candidate publishes; null for a lock, which stores a <see cref="LockClaim"/>.
+    /// The value that an election candidate publishes. Null for a lock, whose key instead stores a
+    /// <see cref="LockClaim"/> that identifies the contender.
     /// </param>
     /// <param name="wait">
     /// The maximum wait. Zero checks once, and <see cref="Timeout.InfiniteTimeSpan"/> has no limit.
@@ -44,8 +47,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         catch (KvorumUnavailableException e) when (
             e.IsOutage && client.Options.WaitsThroughOutages && waiting?.Left > TimeSpan.Zero)
         {
-            // Another contender was known to hold the lock, and only the final check failed, so report an ordinary
-            // timeout.
+            // Report an ordinary timeout rather than an outage. Another contender was known to hold the lock, and only
+            // the last check of the queue, at the end of the wait, failed.
             span?.SetOutcome(isAcquired: false);
             return null;
         }
@@ -146,8 +149,9 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     }
 
     /// <summary>
-    /// Puts the contender's key. An election candidate stores its <see cref="LockClaim"/> outside <c>NAME/</c>, because
-    /// etcd's clients treat every key there as a candidate.
+    /// Puts the contender's key. An election candidate also puts a second key with its <see cref="LockClaim"/>, the
+    /// JSON that identifies it to operators. That key is outside <c>NAME/</c>, because etcd's clients treat every key
+    /// under that prefix as a candidate.
     /// </summary>
     /// <returns>The revision that created the key.</returns>
     private async Task<long> EnterAsync(Lease lease, Bytes key, Bytes? value, WaitLimit limit, CancellationToken cancel)
@@ -163,8 +167,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             }
             catch (KvorumRefusedException e)
             {
-                // Fall back to putting only the candidate's own key, which may be all that its permissions or quota
-                // allow.
+                // Fall back to putting only the candidate's own key, without the second key that holds its LockClaim.
+                // The user's permissions or quota may not allow the second key.
                 _isClaimRefused = e.Reason == "PermissionDenied";
             }
         }

@@ -15,14 +15,17 @@ internal static class EndpointUrl
     }
 
     /// <summary>
-    /// Whether the URL has the <c>dns+</c> prefix, which makes every address of its host an endpoint.
+    /// Whether the URL's scheme has the <c>dns+</c> prefix, which means that each IP address of the host is used as a
+    /// separate endpoint.
     /// </summary>
     public static bool IsByName(Uri url) => url.Scheme.StartsWith(ByName, StringComparison.Ordinal);
 
     /// <summary>Whether the host is a loopback or wildcard address, and so refers to this machine.</summary>
     public static bool IsLocal(Uri url) => url.IsLoopback || url.Host is "0.0.0.0" or "[::]";
 
-    /// <summary>Returns a warning with the implied port if the URL specifies none; otherwise null.</summary>
+    /// <summary>
+    /// If the URL specifies no port, returns a warning that names the port that will be used; otherwise null.
+    /// </summary>
     public static string? GuessedPortNote(Uri url) =>
         url.IsDefaultPort && !url.OriginalString.Contains($":{url.Port}", StringComparison.Ordinal)
         && url != KvorumClientOptions.InProcessUrl

@@ -34,8 +34,8 @@ public static class KvorumTls
             var anchors = PemFile.Read(trustedCa.Name, trustedCaPath).Certificates();
             options.CertificateChainPolicy = CertificateTrust.PolicyOf(anchors);
 
-            // Download missing intermediates only if all anchors are roots. Otherwise a download would only delay the
-            // handshake.
+            // Download missing intermediate certificates only if all trusted certificates are self-signed roots. If a
+            // trusted certificate is not a root, downloading its issuers would only delay the handshake.
             options.CertificateChainPolicy.DisableCertificateDownloads = anchors.Any(one => one.Subject != one.Issuer);
             options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
                 CertificateTrust.WhyRefused(sender, certificate, chain, errors, $"'{trustedCaPath}'") is { } reason

@@ -25,17 +25,19 @@ public sealed record WatchOptions
     public bool TellsProgress { get; init; }
 
     /// <summary>
-    /// Fires when the cluster that issued <see cref="FromRevision"/> is restored or replaced; null for the current
-    /// cluster.
+    /// A token that is cancelled when the cluster that <see cref="FromRevision"/> came from is restored from a backup
+    /// or replaced. Null means that the revision belongs to the current cluster.
     /// </summary>
     internal CancellationToken? Replaced { get; init; }
 
     /// <summary>
-    /// Whether this is an idle queue consumer's watch. A node may then withhold events, and end the watch as compacted
-    /// when an item is available.
+    /// Whether this watch belongs to a queue consumer that is waiting for an item. A node may withhold the events of
+    /// such a watch. When an item is available, it may instead end the watch with a "compacted" error.
     /// </summary>
     internal bool IsIdleConsumer { get; init; }
 
-    /// <summary>Called for each part of a large message.</summary>
+    /// <summary>
+    /// Called each time a part of a large response message arrives, to show that the stream is making progress.
+    /// </summary>
     internal Action? OnData { get; init; }
 }

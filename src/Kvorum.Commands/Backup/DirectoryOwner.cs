@@ -23,8 +23,11 @@ internal static partial class DirectoryOwner
     private static int DirectoryOnly =>
         RuntimeInformation.ProcessArchitecture is Architecture.Arm or Architecture.Arm64 ? 0x4000 : 0x1_0000;
 
-    /// <summary>If running as root on Linux, makes a directory's owner the owner of its contents.</summary>
-    /// <returns>False if some files may keep root as their owner.</returns>
+    /// <summary>
+    /// Changes the owner of everything in a directory to the directory's owner. It does nothing unless the process runs
+    /// as root on Linux.
+    /// </summary>
+    /// <returns>False if some files may still belong to root.</returns>
     public static bool TakeOverContents(string path)
     {
         if (!OperatingSystem.IsLinux() || !Environment.IsPrivilegedProcess)

@@ -200,7 +200,8 @@ internal sealed class RestoreRun
         {
             using (progress.Show("restoring"))
             {
-                // Clear the archive key, which may have been given without --archive, only to read the source.
+                // Clear the archive key. The user may have passed it without --archive, only to decrypt the archive
+                // that is being restored.
                 return EtcdImport.Run(settings.ToServerOptions() with { ArchiveKeyPath = null }, file, import);
             }
         }

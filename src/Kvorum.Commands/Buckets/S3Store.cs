@@ -212,8 +212,9 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
 
     private void PutInParts(string key, Stream content, CancellationToken cancel)
     {
-        // Hedge (repeat stalled requests) only if the upload is small enough to be a log file, which is urgent.
-        // Repeating a part can invalidate the upload on servers that give each copy its own ETag.
+        // Send a duplicate of a stalled request (hedging) only for small uploads, which may be log files and are
+        // therefore urgent. Other uploads avoid it, because on servers that give each copy of a part its own ETag, a
+        // duplicate part can invalidate the upload.
         var attempts = content.Length <= 3 * PartBytes ? AttemptsMax : 1;
         var id = Call(
             (client, hedge) => client.InitiateMultipartUploadAsync(url.Bucket, key, hedge.Token), cancel, 0, attempts)
@@ -227,7 +228,7 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
                 parts.Add(PutPart(key, id, number, NextPart(content, partBytes), attempts, cancel));
             }
 
-            // Extend the timeout as if for four parts, because AWS may take minutes to assemble a large object.
+            // Allow as much time as for uploading four parts, because AWS may take minutes to assemble a large object.
             Call(
                 (client, hedge) => client.CompleteMultipartUploadAsync(
                     new() { BucketName = url.Bucket, Key = key, UploadId = id, PartETags = [.. parts] }, hedge.Token),
@@ -288,9 +289,9 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         cancel);
 
     /// <summary>
-    /// Runs a hedged request with a timeout. A call that times out is abandoned, because the credential lookup blocks
-    /// and cannot be cancelled. Later calls wait until the abandoned call has finished, which bounds the number of
-    /// blocked threads.
+    /// Runs a request with a timeout, and sends a duplicate if it stalls (hedging). A call that times out is left
+    /// running in the background, because its credential lookup may block and cannot be cancelled. Later calls wait
+    /// until that call has finished, which bounds the number of blocked threads.
     /// </summary>
     private T Call<T>(
         Func<AmazonS3Client, Hedge, Task<T>> call, CancellationToken cancel, long bytes = 0, int attempts = AttemptsMax)

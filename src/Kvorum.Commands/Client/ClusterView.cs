@@ -168,8 +168,9 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             url is { Host: "localhost" } ? $"127.0.0.1:{url.Port}" : url?.Authority;
 
         /// <summary>
-        /// Checks a report against the member that was queried. A failed query gets that member's name and id. A
-        /// response from a different node becomes an error report for that member.
+        /// Checks that a report came from the member that was queried. If the query failed, the report is given that
+        /// member's name and id. If a different node responded, an error report for the queried member is returned
+        /// instead.
         /// </summary>
         private static NodeReport Expected(NodeReport report, MemberReport? member) => member switch
         {

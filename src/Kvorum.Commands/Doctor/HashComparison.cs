@@ -42,8 +42,8 @@ internal sealed class StateHashes(IReadOnlyList<string> nodes)
     }
 
     /// <summary>
-    /// Returns the first index with differing hashes, or else the newest one that all nodes have reported; null if
-    /// there is neither.
+    /// Returns the hashes at the first log index where they differ. If they never differ, returns the hashes at the
+    /// newest index that all nodes have reported, or null if there is no such index.
     /// </summary>
     public HashComparison? Compare()
     {

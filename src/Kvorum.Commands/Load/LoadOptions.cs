@@ -13,7 +13,10 @@ internal sealed record LoadOptions
 
     public Bytes AddPrefix { get; init; }
 
-    /// <summary><see cref="Skip"/>, <see cref="Permanent"/>, or null to refuse a file with leased keys.</summary>
+    /// <summary>
+    /// What to do with keys that had a lease: <see cref="Skip"/> omits them, <see cref="Permanent"/> loads them without
+    /// expiry, and null refuses a file that contains any.
+    /// </summary>
     public string? Leased { get; init; }
 
     /// <summary>Whether to accept an etcdctl export in which all values are empty, as with --keys-only.</summary>

@@ -7,8 +7,9 @@ using KeyRange = Kvorum.Client.KeyRange;
 namespace Kvorum.Commands.Migrate;
 
 /// <summary>
-/// The steps of a migration. Each starts from the target's state and is idempotent, so a run can be interrupted at any
-/// point, and the cut-over can run while another process follows the source.
+/// Runs the steps of a migration. Each step is idempotent and starts by reading the target's state. A migration can
+/// therefore be interrupted at any point, and the cut-over can run while another process is copying the source's
+/// changes.
 /// </summary>
 internal sealed class MigrationRun(MigrationSource source, MigrationTarget target, MigrationProgress progress)
 {
@@ -201,8 +202,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     }
 
     /// <summary>
-    /// Compares the clusters once. Until the cut-over, it then shows the replication lag and copies the source's
-    /// compactions, users and roles.
+    /// Compares the two clusters once. From then until the cut-over, it displays the replication lag, and periodically
+    /// copies the source's compacted revision, users and roles to the target.
     /// </summary>
     private async Task MonitorAsync(CancellationToken cancel)
     {
@@ -251,8 +252,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     }
 
     /// <summary>
-    /// Compares all keys page by page. The source is asked only for the key range of the target's page, because etcd
-    /// scans the whole requested range even if a limit is set.
+    /// Compares all keys page by page. It reads each page from the target first, and then asks the source for only that
+    /// page's key range, because etcd scans the whole requested range even if a limit is set.
     /// </summary>
     private async Task<long> CompareKeysAsync(long revision, CancellationToken cancel)
     {
@@ -311,8 +312,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     }
 
     /// <summary>
-    /// Copies users and roles again if they may have changed. This needs a snapshot, the only source of password
-    /// hashes.
+    /// Copies users and roles again if they may have changed. This downloads a snapshot of the source, because password
+    /// hashes cannot be read in any other way.
     /// </summary>
     private async Task UpdateAuthAsync(bool mustBeExact, CancellationToken cancel)
     {
@@ -338,7 +339,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     }
 
     /// <summary>
-    /// Reports the cut-over, and throws if the source has later writes. The source may already be stopped.
+    /// Reports that the cut-over is complete, and throws if the source has received writes since then. If the source
+    /// does not respond, it only prints a note, because the source may already have been stopped.
     /// </summary>
     private async Task ReportFinishedAsync(CancellationToken cancel)
     {
@@ -374,7 +376,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         target.ApplyAsync(new SetMigration(new(_sourceId, phase, revision)), cancel);
 
     /// <summary>
-    /// Marks the migration as failed. The task then throws, because the target's response reports that failure.
+    /// Prints the difference and marks the migration as failed. The returned task always throws, because the target's
+    /// response then shows a failed migration.
     /// </summary>
     private Task<TargetStatus> FailAsync(string difference, long revision, CancellationToken cancel)
     {
@@ -392,13 +395,17 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
     }
 
-    /// <summary>Marks the migration as failed, unless another run has copied the compacted changes.</summary>
+    /// <summary>
+    /// Marks the migration as failed because the source has compacted changes that were not copied, and returns the
+    /// error to report. The migration is not marked if another process has copied those changes meanwhile.
+    /// </summary>
     private async Task<CommandFailedException> AbandonAsync(long revision, CancellationToken cancel)
     {
         var copied = (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision;
         if (await source.ReadCompactedRevisionAsync(copied, cancel).ConfigureAwait(false) > copied)
         {
-            // Suppress the generic error for the failed phase, to report the specific cause below.
+            // SetAsync throws a generic error when the phase is Failed. Suppress it, so that the specific error below
+            // is reported instead.
             await ((Task)SetAsync(MigrationPhase.Failed, copied, cancel))
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

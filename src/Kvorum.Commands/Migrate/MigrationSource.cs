@@ -38,7 +38,8 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
         }
         catch (KvorumCompactedException)
         {
-            // The revision is compacted. Start a watch below, because only its error names the compacted revision.
+            // The revision is compacted, but this error does not say up to which revision. Start a watch below, because
+            // a watch's error includes the compacted revision.
         }
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);

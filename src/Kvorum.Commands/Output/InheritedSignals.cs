@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Kvorum.Commands;
 
 /// <summary>
-/// Restores the default handling of SIGINT and SIGTERM. A script's background job inherits an ignored SIGINT, for which
-/// .NET installs no handler, and a parent process may leave the signals blocked.
+/// Restores the default handling of SIGINT and SIGTERM. A process that a script starts in the background inherits
+/// SIGINT as ignored, and .NET then installs no handler for it. A parent process may also leave both signals blocked.
 /// </summary>
 internal static partial class InheritedSignals
 {

@@ -35,8 +35,10 @@ internal sealed class ClusterNodes(string path, List<string> errors)
         IReadOnlyDictionary<string, GivenSetting> shared) =>
         _nodes.Select(node => (node.Key, node.Value.Concat(shared).DistinctBy(pair => pair.Key).ToDictionary()));
 
-    /// <summary>Merges the named node's settings into the shared ones, and derives the initial cluster.</summary>
-    /// <param name="above">The flags and variables, which override the file.</param>
+    /// <summary>
+    /// Merges the settings of the node that --name selects into the shared settings, and derives the initial cluster.
+    /// </summary>
+    /// <param name="above">The command-line flags and environment variables, which override the file.</param>
     public void Select(Dictionary<string, GivenSetting> shared, IReadOnlyDictionary<string, GivenSetting> above)
     {
         var named = above.GetValueOrDefault("name") ?? shared.GetValueOrDefault("name");

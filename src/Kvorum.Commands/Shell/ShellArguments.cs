@@ -9,7 +9,10 @@ namespace Kvorum.Commands.Shell;
 /// </summary>
 internal static class ShellArguments
 {
-    /// <returns>The arguments, and the result of <see cref="ShellVerb.TakeOption"/>.</returns>
+    /// <returns>
+    /// The arguments, and the value of the command's option as <see cref="ShellVerb.TakeOption"/> returns it (null if
+    /// the option is absent).
+    /// </returns>
     /// <exception cref="UsageException">An option is unknown, or the number of arguments is wrong.</exception>
     public static (CommandWord[] Arguments, string? Option) Read(
         Command root, ShellVerb verb, List<CommandWord> words, Action<string> warn)
@@ -28,8 +31,9 @@ internal static class ShellArguments
     }
 
     /// <summary>
-    /// Removes a "--" separator and marks the words after it as quoted, so that they are not read as options. "--"
-    /// stays an ordinary argument if it is the last word, or if there are no surplus arguments.
+    /// Removes a "--" separator, and marks the words after it as quoted so that they are not read as options. "--" is
+    /// treated as an ordinary argument instead if it is the last word, or if the command accepts all the words,
+    /// including "--", as arguments.
     /// </summary>
     private static List<CommandWord> QuoteAfterDoubleDash(ShellVerb verb, List<CommandWord> words)
     {

@@ -19,7 +19,8 @@ internal static class ShellTxn
         }
         catch (UsageException e)
         {
-            // Omit the line and column, which refer to the generated text.
+            // Omit the error's line and column, because they refer to the text generated above, not to what the user
+            // typed.
             throw new UsageException($"txn: {e.Problem ?? e.Message}");
         }
     }

@@ -14,6 +14,9 @@ internal sealed record UpSettings(string DataDir, int? Nodes, int? Port, bool Is
     /// <summary>Whether each node gets a Redis mirror; null keeps the existing setting.</summary>
     public bool? HasMirrors { get; init; }
 
-    /// <summary>The storage engine of new nodes; null for that of the other nodes, or memory.</summary>
+    /// <summary>
+    /// The storage engine of new nodes. Null means the engine of the existing nodes, or the memory engine if there are
+    /// none.
+    /// </summary>
     public EngineKind? Engine { get; init; }
 }

@@ -3,7 +3,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Kvorum.Client;
 
-/// <summary>One acquisition, from the request to the release. Guarded by its session's lock.</summary>
+/// <summary>
+/// The state of one lock acquisition, from the request until the release. Access it only while holding the mutex of its
+/// <c>LockSession</c>.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and its token outlives the ticket.")]
 internal sealed class Ticket
 {
@@ -22,15 +25,17 @@ internal sealed class Ticket
 
     public TicketQueue Queue { get; }
 
-    /// <summary>The ticket's node in the list of waiters that have no key yet.</summary>
+    /// <summary>
+    /// This ticket's linked-list node, for the list of waiters that have not yet put their key in the store.
+    /// </summary>
     public LinkedListNode<Ticket> Node { get; }
 
     /// <summary>Completes with true when the lock is acquired, or with false after a timeout or withdrawal.</summary>
     public TaskCompletionSource<bool> Admitted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
-    /// Created on release or withdrawal. It completes when the ticket's key is deleted, or an attempt to delete it
-    /// fails.
+    /// Completes when the ticket's key is deleted, or an attempt to delete it fails. It is null until the lock is
+    /// released or the request for it is withdrawn.
     /// </summary>
     public TaskCompletionSource? Left { get; set; }
 
@@ -43,7 +48,7 @@ internal sealed class Ticket
     /// </summary>
     public long Token { get; set; }
 
-    /// <summary>The last revision at which a listing showed the ticket's key.</summary>
+    /// <summary>The last revision at which a read of the lock's queue showed that the ticket's key exists.</summary>
     public long SeenRevision { get; set; }
 
     /// <summary>Whether a put of the ticket's key was applied or has an unknown outcome.</summary>
@@ -52,13 +57,14 @@ internal sealed class Ticket
     public bool IsHolder { get; set; }
 
     /// <summary>
-    /// Whether the key was deleted in a transaction of its own, which happens when the session cannot write its fence
-    /// key.
+    /// Whether the ticket's key was already deleted by a separate transaction. That happens when the session cannot
+    /// write its fence key, which its usual transactions check so that delayed ones are not applied.
     /// </summary>
     public bool IsReleased { get; set; }
 
     /// <summary>
-    /// Whether the holder has requested the <see cref="Lost"/> token, so that its key must be watched.
+    /// Whether the lock's holder has requested the <see cref="Lost"/> token. If so, the ticket's key must be watched
+    /// for deletion.
     /// </summary>
     public bool IsMonitored { get; set; }
 
@@ -97,7 +103,7 @@ internal sealed class Ticket
             SpinWait.SpinUntil(AreAllSet, CallbackMillisecondsMax);
         }
 
-        // Cancel sets IsCancellationRequested before it runs any callback.
+        // This does not wait for callbacks, because Cancel sets IsCancellationRequested before it runs any of them.
         bool AreAllSet() => monitored.TrueForAll(source => source.IsCancellationRequested);
 
         void CancelAll()

@@ -6,13 +6,13 @@ using Kvorum.Server;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>Injects faults through the cluster's lab API.</summary>
+/// <summary>Injects faults through the cluster's fault-injection API (<c>/lab</c>).</summary>
 /// <param name="client">A client that knows all nodes, because some may be down.</param>
 internal sealed class LabFaults(KvorumClient client) : IFaultDriver
 {
     /// <summary>
-    /// How long to wait after the first node is back before restarting the others explicitly. 'kvorum up' restarts the
-    /// nodes by itself if all were killed.
+    /// How long to wait, once one node responds again, before explicitly restarting the nodes that are still down. The
+    /// wait is needed because 'kvorum up' restarts the nodes by itself if all of them were killed.
     /// </summary>
     private static readonly TimeSpan ComesBackWithin = TimeSpan.FromSeconds(5);
 
@@ -60,7 +60,8 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
             }
             catch (KvorumUnavailableException)
             {
-                // This is expected for the last node, which dies before it can respond, with no other node left to try.
+                // This is expected when killing the last node: it dies before it can respond, and the client has no
+                // other node to try.
             }
         }
     }

@@ -1,9 +1,9 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Size limits for the commands that a node proposes. Members may have different limits, because each applies any
-/// command within <see cref="Ceiling"/>. Limits above <see cref="Default"/> need
-/// <see cref="ClusterVersion.Migration"/>.
+/// Size limits for the commands that a node proposes. Members may be configured with different limits, because every
+/// member applies any command that is within <see cref="Ceiling"/>. Limits above <see cref="Default"/> require the
+/// cluster version <see cref="ClusterVersion.Migration"/>.
 /// </summary>
 /// <param name="ValueBytes">The largest value.</param>
 /// <param name="TxnOperations">

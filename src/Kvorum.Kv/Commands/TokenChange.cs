@@ -3,7 +3,7 @@ namespace Kvorum.Kv;
 /// <summary>The operation of a <see cref="TokenChange"/>. The numeric values are stored in the log.</summary>
 public enum TokenAction : byte
 {
-    /// <summary>Adds a token for the sender, and drops expired ones.</summary>
+    /// <summary>Adds a login token for the user who sent the command, and removes expired tokens.</summary>
     Issue = 0,
 
     /// <summary>Postpones a token's expiry, if it exists.</summary>
@@ -18,10 +18,11 @@ public enum TokenAction : byte
 }
 
 /// <summary>
-/// Changes a token of the sender; a trusted sender may extend or revoke any token. The auth revision is unchanged.
-/// <see cref="CommandResult.Count"/> is 1 if the token existed. Needs <see cref="ClusterVersion.Authentication"/>.
+/// Changes a login token of the user who sent the command. The node itself (<c>AuthIdentity.Trusted</c>) may extend or
+/// revoke any user's token. The auth revision is unchanged. <see cref="CommandResult.Count"/> is 1 if the token
+/// existed. Needs <see cref="ClusterVersion.Authentication"/>.
 /// </summary>
-/// <param name="Now">The proposer's clock. Both times are Unix milliseconds.</param>
+/// <param name="Now">The time on the proposing node. Like <c>ExpiresAt</c>, it is in Unix milliseconds.</param>
 public sealed record TokenChange(TokenAction Action, UInt128 Digest, long Now = 0, long ExpiresAt = 0) : Command
 {
     public override CommandKind Kind => CommandKind.TokenChange;

@@ -4,7 +4,10 @@ namespace Kvorum.Kv;
 /// <param name="Since">The time since which the range is empty, in a unit that the engine chooses.</param>
 internal sealed record DeletedRange(byte[] Start, byte[] End, long Since)
 {
-    /// <summary>How many splits of the originally cached range produced this part.</summary>
+    /// <summary>
+    /// How many times the originally cached range was split to produce this range. A range is split when a key is
+    /// created inside it.
+    /// </summary>
     public int Splits { get; init; }
 
     public int Bytes => 128 + Start.Length + End.Length;
@@ -19,12 +22,15 @@ internal sealed record DeletedRange(byte[] Start, byte[] End, long Since)
 /// <param name="Latest">An upper bound of <see cref="DeletedRange.Since"/> over all ranges.</param>
 internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
 {
-    /// <summary>The size limit. Beyond it, the ranges that were split most often are evicted.</summary>
+    /// <summary>
+    /// The maximum size of the set, in bytes. Beyond it, the ranges with the highest <c>Splits</c> count are evicted.
+    /// </summary>
     public const int BytesMax = 256 * 1024;
 
     /// <summary>
-    /// Whether a scan has announced that it is about to add a range. If the writer creates a key meanwhile, it replaces
-    /// the set with one without this flag, so that the scan's compare-and-swap fails.
+    /// A flag that a scan sets before it adds a range with a compare-and-swap. If the writer thread creates a key
+    /// meanwhile, it replaces the set with a copy that has the flag cleared. The scan's compare-and-swap then fails, so
+    /// it cannot add a range that contains the new key.
     /// </summary>
     public bool IsAdding { get; init; }
 
@@ -79,7 +85,10 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
         return Replace(from, to, [merged], Math.Max(Latest, run.Since));
     }
 
-    /// <returns>The index of the range with the key, or else the complement of the next range's index.</returns>
+    /// <returns>
+    /// The index of the range that contains the key. If there is none, the bitwise complement of the next range's
+    /// index, as in <c>Array.BinarySearch</c>.
+    /// </returns>
     private int Search(ReadOnlySpan<byte> key)
     {
         var low = 0;

@@ -13,8 +13,9 @@ public interface IDeltaEngine : IEngine
     internal const int ListBytesPerDeltaDefault = 256;
 
     /// <summary>
-    /// Bounds the length of a chain to about one delta per this many bytes of the list. A higher value stores complete
-    /// copies more often, which makes reads faster but uses more space.
+    /// Limits how many consecutive deltas are stored before the next complete copy of a list: about one delta per this
+    /// many bytes of the list. A higher value stores complete copies more often, which makes reads faster but uses more
+    /// space.
     /// </summary>
     int ListBytesPerDelta => ListBytesPerDeltaDefault;
 
@@ -30,14 +31,17 @@ public interface IDeltaEngine : IEngine
 }
 
 /// <summary>
-/// Gives access to the earlier rows from which a delta row's list is assembled. It is valid only as long as that row's
-/// spans are.
+/// Gives access to the earlier rows that are needed to rebuild the full list value of a row that stores only a delta.
+/// This object is valid only as long as that row's spans are valid.
 /// </summary>
 public abstract class DeltaChain
 {
     /// <summary>The row's value, once it has been assembled.</summary>
     internal byte[]? Value { get; set; }
 
-    /// <summary>Fills <paramref name="prefix"/> with the previous version of the list, without its last byte.</summary>
+    /// <summary>
+    /// Copies the previous version of the encoded list into <paramref name="prefix"/>, except for its last byte, which
+    /// the append overwrites.
+    /// </summary>
     public abstract void CopyTo(Span<byte> prefix);
 }

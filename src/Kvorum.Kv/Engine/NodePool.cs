@@ -1,9 +1,9 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Holds replaced tree nodes, and reuses them as soon as all searches that could reach them have finished. Almost every
-/// insert replaces a 1 KiB node, so waiting for views to close, or for the end of a batch, would waste a kilobyte per
-/// key.
+/// Holds tree nodes that have been replaced, and reuses them as soon as all searches that could reach them have
+/// finished. Prompt reuse matters because almost every insert replaces a 1 KiB node. Waiting until views close, or
+/// until a batch of writes ends, would waste a kilobyte per key.
 /// </summary>
 /// <remarks>
 /// Time is divided into phases, and each search registers in the current one. The writer frees the nodes retired in a
@@ -25,7 +25,8 @@ internal sealed class NodePool
     public int FreeCount => _free.Count;
 
     /// <summary>
-    /// Registers a search, on any thread. Nodes that it reaches are not reused until the result is disposed.
+    /// Registers a search of the tree, from any thread. Tree nodes that the search may reach are not reused until the
+    /// returned value is disposed.
     /// </summary>
     public Search BeginSearch()
     {

@@ -2,11 +2,13 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>The state that one publish made visible, with a reference count of its open views.</summary>
-/// <param name="store">The rows; those above the revision are not visible.</param>
+/// <summary>
+/// One version of the memory engine's state that is visible to readers, with a count of the views that have it open.
+/// </summary>
+/// <param name="store">The rows. Those with a revision above this state's are not visible.</param>
 /// <param name="epoch">
-/// Increases with each published state. Memory released in an epoch is reused only after all states up to that epoch
-/// are retired.
+/// The sequence number of this version. Memory that was released in an epoch is reused only after all versions up to
+/// that epoch are retired, which means that no view can use them any more.
 /// </param>
 internal sealed class PublishedState(
     RowStore store, long epoch, LogIndex applied, long revision, long compacted, long keyCount)
@@ -28,7 +30,8 @@ internal sealed class PublishedState(
     public long KeyCount { get; } = keyCount;
 
     /// <summary>
-    /// Registers a view. Returns false if this state is retired, and the caller must use a newer one.
+    /// Registers a view. Returns false if this state has been retired by <c>TryRetire</c>, in which case the caller
+    /// must use a newer state.
     /// </summary>
     public bool TryEnter()
     {

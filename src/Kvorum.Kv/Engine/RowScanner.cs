@@ -15,13 +15,17 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     public long Steps { get; set; }
 
     /// <summary>
-    /// Returns the address of a key's version as of a revision, given its newest row; 0 if there is none.
+    /// Returns the address of the version that a key had at a revision; 0 if there is none. <c>newest</c> is the
+    /// address of the key's latest version.
     /// </summary>
     public ulong VersionAt(ulong newest, long revision) =>
         newest == 0 || rows.Head(newest).Main <= revision ? newest : OldVersionAt(newest, revision);
 
-    /// <summary>Visits the live rows of a range as of a published revision.</summary>
-    /// <param name="viewRevision">The view's revision; null for the writer, which also sees staged rows.</param>
+    /// <summary>Visits each key in a range that existed at the given revision.</summary>
+    /// <param name="viewRevision">
+    /// The revision of the reader's view; null for the writer, which also sees its writes that are not visible to
+    /// readers yet.
+    /// </param>
     /// <returns>The number of keys that were examined but skipped.</returns>
     public long Scan<TVisitor>(in KeyRange range, long revision, long? viewRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
@@ -73,9 +77,9 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     }
 
     /// <summary>
-    /// Finds a key's version as of a revision by walking back from its newest row. If that takes many steps, it also
-    /// walks forward through the change queue from the revision. The key's first change there links to the wanted
-    /// version, so whichever walk is shorter ends the search.
+    /// Finds the version that a key had at a revision, by following the links from its latest version to older ones. If
+    /// that takes many steps, it also searches the change queue forwards from the revision: the key's first change
+    /// after the revision links directly to the wanted version. Whichever search finds the version first ends both.
     /// </summary>
     private ulong OldVersionAt(ulong newest, long revision)
     {
@@ -95,7 +99,8 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     }
 
     /// <summary>
-    /// Skips the cursor's key, which is not live at the revision, and any run of deleted keys that it starts.
+    /// Moves the cursor past its current key, which does not exist at the revision, and past any consecutive deleted
+    /// keys that follow it.
     /// </summary>
     /// <param name="steps">Grows by the number of keys that were examined.</param>
     /// <returns>False at the end of the tree.</returns>

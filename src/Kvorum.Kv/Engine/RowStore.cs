@@ -3,24 +3,27 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Stores, indexes and compacts the memory engine's rows; the engine itself handles publishing. Each
-/// <see cref="IEngine.Clear"/> creates a new instance.
+/// Stores, indexes and compacts the memory engine's rows. The engine itself decides when rows become visible to
+/// readers. Each <see cref="IEngine.Clear"/> creates a new instance.
 /// </summary>
 internal sealed class RowStore
 {
-    /// <summary>The maximum number of queued rows that one compaction step examines.</summary>
+    /// <summary>The maximum number of rows in the change queue that one call of <c>CompactSlice</c> examines.</summary>
     private const int CompactedPerSliceMax = 1024;
 
-    /// <summary>The maximum number of rows that one step moves out of sparse chunks.</summary>
+    /// <summary>
+    /// The maximum number of rows that one call of <c>MoveSlice</c> moves out of sparsely used memory chunks.
+    /// </summary>
     private const int MovedPerSliceMax = 512;
 
-    /// <summary>The maximum number of queued rows that <see cref="FindCompaction"/> examines.</summary>
+    /// <summary>The maximum number of rows in the change queue that <see cref="FindCompaction"/> examines.</summary>
     private const int SearchedRowsMax = 262_144;
 
     private readonly DeletedRanges _deleted = new();
 
     /// <summary>
-    /// Rows before this queue position have had their older versions dropped, although they may still be queued.
+    /// A position in the change queue. For each row before it, the key's older versions have been dropped, although the
+    /// row itself may still be in the queue.
     /// </summary>
     private long _trimmed;
 
@@ -48,7 +51,10 @@ internal sealed class RowStore
 
     public KeyCounter Counter { get; } = new(0);
 
-    /// <summary>The number of keys whose newest row, staged or published, is not a tombstone.</summary>
+    /// <summary>
+    /// The number of keys whose latest version is not a tombstone. It includes writes that are not visible to readers
+    /// yet.
+    /// </summary>
     public long LiveKeys { get; private set; }
 
     public bool HasHadDeltas { get; private set; }
@@ -98,10 +104,11 @@ internal sealed class RowStore
     }
 
     /// <summary>
-    /// Drops a batch of the rows superseded at or before a revision, and of the tombstones before it. A tombstone at
-    /// the revision itself is kept for watches that start there (etcd #18089, #19179).
+    /// Performs one batch of a compaction. It drops rows that were superseded at or before <c>revision</c>, and
+    /// tombstones older than <c>revision</c>. A tombstone at exactly that revision is kept for watches that start there
+    /// (etcd #18089, #19179).
     /// </summary>
-    /// <returns>Whether more of them are left.</returns>
+    /// <returns>Whether more rows remain to be dropped.</returns>
     public bool CompactSlice(long revision, long epoch)
     {
         Tree.Epoch = epoch;
@@ -120,9 +127,9 @@ internal sealed class RowStore
             }
             else
             {
-                // This row is at the compacted revision, so it stays queued and only its older versions are dropped.
-                // If the previous version has the same revision, it is still queued too and must wait for a later
-                // compaction.
+                // This row was written at the compaction revision, so keep it in the change queue and drop only its
+                // older versions. If the key's previous version has that same revision, that version is also still in
+                // the queue, so leave it for a later compaction.
                 _trimmed = Math.Max(_trimmed, Changes.Start);
                 var row = Changes[_trimmed++];
                 var older = Rows.Head(row).Older;
@@ -136,7 +143,9 @@ internal sealed class RowStore
         return HasWork(revision);
     }
 
-    /// <summary>The revision to compact to in order to free the given bytes; 0 if there is no history.</summary>
+    /// <summary>
+    /// Returns the revision at which a compaction would free the given number of bytes; 0 if there is no history.
+    /// </summary>
     public long FindCompaction(long bytes)
     {
         var revision = 0L;
@@ -151,8 +160,8 @@ internal sealed class RowStore
         return revision;
     }
 
-    /// <summary>Moves some rows out of a sparse chunk, so that it can be used again.</summary>
-    /// <returns>Whether there is more to move.</returns>
+    /// <summary>Moves a batch of rows out of a sparsely used memory chunk, so that the chunk can be reused.</summary>
+    /// <returns>Whether there are more rows to move.</returns>
     public bool MoveSlice(long epoch)
     {
         Tree.Epoch = epoch;
@@ -176,7 +185,8 @@ internal sealed class RowStore
     }
 
     /// <summary>
-    /// Whether the queue has rows before the revision, or rows at it whose older versions are not yet dropped.
+    /// Whether compaction to this revision has work left. It does if the change queue has a row from an earlier
+    /// revision, or a row from this revision whose older versions have not been dropped yet.
     /// </summary>
     private bool HasWork(long revision) =>
         MainAt(Changes.Start) < revision || MainAt(Math.Max(_trimmed, Changes.Start)) <= revision;
@@ -253,7 +263,8 @@ internal sealed class RowStore
     }
 
     /// <summary>
-    /// The size of the value and deltas that a row superseded, plus the row itself if it is a tombstone.
+    /// Returns the number of bytes that this row made obsolete: the key's previous value, including any deltas, plus
+    /// the row itself if it is a tombstone.
     /// </summary>
     private long BytesObsoletedBy(ulong row)
     {

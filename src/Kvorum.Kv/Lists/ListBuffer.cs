@@ -1,6 +1,8 @@
 namespace Kvorum.Kv;
 
-/// <summary>A reusable buffer for lists and deltas; grows to the largest one.</summary>
+/// <summary>
+/// A reusable buffer for list values and their deltas. It grows to fit the largest one that it has held.
+/// </summary>
 internal sealed class ListBuffer
 {
     private byte[] _bytes = [];

@@ -20,13 +20,14 @@ internal struct RangeCollector : IRowVisitor
     private bool _hasMore;
 
     /// <summary>
-    /// The number of rows that the read would hold, once a memory reservation has been refused; 0 until then. From that
-    /// point rows are only measured, not kept, so that the caller learns how much memory it needs.
+    /// The number of rows that the result would contain. It is 0 until a memory reservation is refused. From then on,
+    /// rows are measured but not kept, so that the caller learns how much memory the read needs.
     /// </summary>
     private int _measuredRows;
 
     /// <summary>
-    /// The first dropped row in sort order. Every row that sorts after it is dropped too, however small.
+    /// Of the rows that did not fit the response, the one that sorts first. Every row that sorts after it is dropped
+    /// too, even if it is small enough to fit.
     /// </summary>
     private KeyValue? _firstDropped;
 

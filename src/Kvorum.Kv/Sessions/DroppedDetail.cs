@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Rebuilds the rows of a retried command's result from the key history, when they were too large for the client
-/// session to record.
+/// Rebuilds the rows in a retried command's result by reading the key history. This is needed if the rows were too
+/// large to be stored with the original result in the client's session.
 /// </summary>
 public static class DroppedDetail
 {
@@ -26,8 +26,9 @@ public static class DroppedDetail
     }
 
     /// <summary>
-    /// Reconstructs a transaction's result. Only puts, and range reads before or after all puts, are supported: history
-    /// has no states within a transaction, and does not show which command deleted a key.
+    /// Reconstructs a transaction's result. It supports only puts, and range reads that come before or after all the
+    /// puts. Other operations are not supported, because the key history has no intermediate states of a transaction,
+    /// and does not show which command deleted a key.
     /// </summary>
     private static TxnResult? Restore(Txn txn, bool succeeded, long revision, History history)
     {

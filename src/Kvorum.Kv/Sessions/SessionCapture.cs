@@ -7,7 +7,10 @@ internal sealed class SessionCapture(SessionTable.Session[] sessions, SessionTab
 
     public ref readonly SessionTable.Session Session(int slot) => ref sessions[slot];
 
-    /// <summary>The used slots in order of their last use, which is equal on every replica.</summary>
+    /// <summary>
+    /// Returns the indexes of the slots that hold a session, least recently used first. This order is the same on every
+    /// replica.
+    /// </summary>
     public int[] SortSlots()
     {
         int[] slots = [.. Enumerable.Range(0, sessions.Length).Where(slot => sessions[slot].Owner is not null)];

@@ -242,7 +242,10 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         }
     }
 
-    /// <summary>Adds the previous key's newest row to the quota usage, and remembers its lease.</summary>
+    /// <summary>
+    /// Finishes the previous key after its last row has been read. Adds the key's latest version to the quota usage,
+    /// and records which lease the key is attached to.
+    /// </summary>
     private void EndKey()
     {
         var use = _isPreviousLive ? Quotas.Find(_previousKey.AsSpan(0, _previousKeyLength)) : null;

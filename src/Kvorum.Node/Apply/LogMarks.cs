@@ -12,8 +12,8 @@ public sealed class LogMarks
     internal const int MarksMax = 16_384;
 
     /// <summary>
-    /// Marks are merged only if the result spans at most its age divided by this number. The divisor is halved
-    /// repeatedly if that frees too few marks.
+    /// Controls how old samples are merged. A merged sample may cover a time span of at most its age divided by this
+    /// number. If that frees too few samples, the divisor is halved repeatedly.
     /// </summary>
     private const int AgeDivisor = 1_024;
 
@@ -40,7 +40,9 @@ public sealed class LogMarks
     private TimeSpan _backlogUntil;
     private (ulong Commit, TimeSpan At) _sample;
 
-    /// <summary>The newest mark, which describes the last applied entry; default before the node runs.</summary>
+    /// <summary>
+    /// The newest sample, which describes the last applied entry; <c>default</c> until the node has started.
+    /// </summary>
     public LogMark Last
     {
         get
@@ -52,7 +54,7 @@ public sealed class LogMarks
         }
     }
 
-    /// <summary>Returns the marks with a log index above the given one, oldest first.</summary>
+    /// <summary>Returns the samples whose log index is above the given one, oldest first.</summary>
     public IReadOnlyList<LogMark> After(ulong index)
     {
         lock (_lock)
@@ -62,7 +64,7 @@ public sealed class LogMarks
     }
 
     /// <summary>
-    /// Returns the first mark at or after the given revision; null if the revision is not applied yet.
+    /// Returns the first sample at or after the given revision; null if the revision is not applied yet.
     /// </summary>
     public LogMark? Of(long revision)
     {
@@ -72,8 +74,12 @@ public sealed class LogMarks
         }
     }
 
-    /// <summary>Returns the last mark at or before the given Unix time, or the first mark if all are later.</summary>
-    /// <returns>The mark, and whether its revision was the store's revision at that time, to within a second.</returns>
+    /// <summary>
+    /// Returns the last sample taken at or before the given Unix time, or the first sample if all are later.
+    /// </summary>
+    /// <returns>
+    /// The sample, and whether its revision was the store's revision at that time, to within a second.
+    /// </returns>
     public (LogMark Mark, bool IsExact) At(long milliseconds)
     {
         lock (_lock)
@@ -91,8 +97,8 @@ public sealed class LogMarks
     }
 
     /// <summary>
-    /// Detects from the leader's messages which entries will be applied long after their commit: after an election,
-    /// after the leader was silent, or while this node lags.
+    /// Examines a message from the leader to detect entries that will be applied long after they were committed. That
+    /// happens after an election, after a period without messages from the leader, and while this node lags.
     /// </summary>
     /// <param name="term">The node's term before the message.</param>
     /// <param name="now">The current time on a monotonic clock.</param>
@@ -106,15 +112,15 @@ public sealed class LogMarks
             return;
         }
 
-        // After a silence, the messages that waited in buffers arrive in a burst. Treat the commits that they report as
-        // late.
+        // When the leader is heard again after a long pause, the messages that were delayed in buffers arrive in a
+        // burst. Assume that the entries which they report as committed were committed long ago.
         if (_lastContact is { } contact && contact.Term == message.Term && now - contact.At > SilenceMax)
         {
             _backlogUntil = now + SampleInterval;
         }
 
-        // A heartbeat's commit index is capped at this node's log, so only an append reveals how far behind the node
-        // is.
+        // The leader caps a heartbeat's commit index at what this node's log holds, so only an AppendEntries message
+        // reveals how far behind this node is.
         var commit = message is Heartbeat beat ? beat.Commit.Index : ((AppendEntries)message).Commit;
         _commit = Math.Max(_commit, commit.Value);
         if ((_seeksLeader && message is AppendEntries) || now < _backlogUntil)
@@ -133,8 +139,8 @@ public sealed class LogMarks
     }
 
     /// <summary>
-    /// Records that the entries up to this index are applied late, so that their apply time does not indicate their
-    /// commit time.
+    /// Records that the entries up to this index may be applied long after they were committed. The time at which they
+    /// are applied then says nothing about their commit time.
     /// </summary>
     internal void ExpectLate(ulong index)
     {
@@ -150,8 +156,8 @@ public sealed class LogMarks
         {
             var last = _marks.Count == 0 ? default : _marks[^1];
 
-            // Entries of an earlier term are treated as applied late, since their leader may have acknowledged them to
-            // its clients at any earlier time.
+            // Assume that entries of an earlier term were committed long ago, because that term's leader may have
+            // acknowledged them to its clients at any earlier time.
             var isLate = last.Index < _lateThrough || last.Term < Volatile.Read(ref _term);
             mark = isLate ? mark with { FromMilliseconds = 0 } : mark;
             if (_marks.Count > 0 && last.UntilMilliseconds == mark.UntilMilliseconds

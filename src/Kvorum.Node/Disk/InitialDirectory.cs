@@ -52,8 +52,8 @@ public sealed class InitialDirectory : IDisposable
     }
 
     /// <summary>
-    /// Durably writes the state as a Raft snapshot. Every node of the cluster needs the same state. As with an empty
-    /// directory, a node votes only after it has contacted all the others.
+    /// Durably writes the state as a Raft snapshot. Every node of the new cluster must be given the same state. Like a
+    /// node that starts with an empty directory, each of them votes only after it has contacted all the others.
     /// </summary>
     /// <exception cref="IOException">The snapshot could not be made durable. Remove the directory.</exception>
     public void Write(KvCapture state)

@@ -12,8 +12,8 @@ namespace Kvorum.Node;
 internal sealed class LogWriter
 {
     /// <summary>
-    /// The most messages, of a few dozen bytes each, that may wait for a sync while the disk is full. Further ones are
-    /// dropped.
+    /// The maximum number of messages that may wait for a sync while the disk is full. Further messages are dropped.
+    /// Each takes a few dozen bytes.
     /// </summary>
     private const int BlockedMessagesMax = 4096;
 
@@ -56,7 +56,8 @@ internal sealed class LogWriter
     public required ILogger Logger { get; init; }
 
     /// <summary>
-    /// Queues a step's writes and the messages to send after their sync. Runs on the replica's thread.
+    /// Queues the log writes of one Raft step, and the messages that must be sent only after those writes are synced.
+    /// Runs on the replica's thread.
     /// </summary>
     public void Add(Effects effects)
     {
@@ -144,8 +145,9 @@ internal sealed class LogWriter
     }
 
     /// <summary>
-    /// Runs the batch's remaining stages. Returns false if the disk is full. The failed stage is then retried later,
-    /// and newer writes wait behind it. Nothing is reported as durable before its sync succeeds.
+    /// Runs the batch's remaining stages: append, sync and truncate. Returns false if the disk is full. The failed
+    /// stage is then retried later, and newer writes wait until it succeeds. Nothing is reported as durable before its
+    /// sync succeeds.
     /// </summary>
     private bool TryFinish(Work work)
     {

@@ -63,10 +63,13 @@ internal sealed class NodeRecovery : IDisposable
     /// </summary>
     public BrokenLog? Broken => _wal is null ? _repair.Broken : null;
 
-    /// <summary>The damage for which this node gave up its vote at startup; null if there was none.</summary>
+    /// <summary>
+    /// Describes the log damage that made this node give up its right to vote during this startup; null if there was
+    /// none.
+    /// </summary>
     public string? Damage => _repair.Reason;
 
-    /// <summary>Why this node gave up its vote, at this startup or earlier; null if it did not.</summary>
+    /// <summary>Why this node gave up its right to vote, at this startup or earlier; null if it did not.</summary>
     public string? NoVoteReason => Damage ?? EarlierLossOf(Directory);
 
     /// <summary>
@@ -113,7 +116,8 @@ internal sealed class NodeRecovery : IDisposable
             engine = options.OpenEngine();
             if (engine.KeepsRecords)
             {
-                // Sync the data directory, because an engine syncs its own files but not the entry of its subdirectory.
+                // Sync the data directory. The engine syncs its own files, but not the data directory's entry for the
+                // engine's subdirectory.
                 disk.SyncDirectory(directory.Path);
             }
 
@@ -158,7 +162,10 @@ internal sealed class NodeRecovery : IDisposable
         Recover(_repair.Identity, _wal, log);
     }
 
-    /// <summary>Abandons the repair: gives up the vote and continues with the salvaged entries.</summary>
+    /// <summary>
+    /// Abandons the log repair. The node durably gives up its right to vote, and continues with only the entries that
+    /// are provably intact.
+    /// </summary>
     public void GiveUp(Action<string> giveUpVote)
     {
         _wal = _repair.GiveUp(giveUpVote, out var log);
@@ -211,8 +218,8 @@ internal sealed class NodeRecovery : IDisposable
     }
 
     /// <summary>
-    /// Raises the recovered term to the snapshot's. Committed entries may be applied before they are locally durable,
-    /// so a snapshot can reach the disk before its entries and their term.
+    /// Raises the recovered term to the snapshot's term, if that is higher. A node may apply committed entries before
+    /// it has synced them, so a snapshot can reach the disk before the log records those entries and their term.
     /// </summary>
     private static HardState InTermOf(SnapshotDescriptor? snapshot, HardState found) =>
         snapshot is null ? found : found.In(snapshot.LastIncluded.Term);

@@ -8,7 +8,10 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class TransferHold(TimeProvider time)
 {
-    /// <summary>After a transfer is interrupted, its snapshot is retained for one second per this many bytes.</summary>
+    /// <summary>
+    /// Determines how long a snapshot is retained after its transfer is interrupted. The time in seconds is the
+    /// snapshot's size divided by this number.
+    /// </summary>
     private const ulong BytesPerSecondKept = 4 << 20;
 
     private const ulong SecondsMin = 30;
@@ -43,8 +46,8 @@ internal sealed class TransferHold(TimeProvider time)
     }
 
     /// <summary>
-    /// Shortens the retention to the minimum after one peer's transfer ends. Another peer may still be reading the
-    /// snapshot.
+    /// Shortens the snapshot's retention to <c>SecondsMin</c> when a transfer to one peer ends. The snapshot is not
+    /// released at once, because another peer may still be reading it.
     /// </summary>
     public void OnSent(EntryId lastIncluded)
     {

@@ -1,15 +1,17 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Lends the creating thread to the <see cref="ThreadExecutor"/>: workers that this thread wakes run on it, inside
-/// <see cref="RunWorkers"/>. A transport's reader thread can thus receive entries, write and sync them, and send the
-/// acknowledgement without a context switch.
+/// Lets the <see cref="ThreadExecutor"/> run workers on the thread that creates this object. When that thread wakes a
+/// worker, it runs the worker itself, inside <see cref="RunWorkers"/>, instead of signalling the worker's thread. A
+/// transport's reader thread can thus receive entries, write and sync them, and send the acknowledgement without a
+/// context switch.
 /// </summary>
-/// <remarks>Use and dispose it on the thread that created it.</remarks>
+/// <remarks>Use and dispose this object on the thread that created it.</remarks>
 public sealed class ThreadLoan : IDisposable
 {
     /// <summary>
-    /// The most worker runs per call of <see cref="RunWorkers"/>, so that load cannot starve the thread's own work.
+    /// The maximum number of times that one call of <see cref="RunWorkers"/> runs a worker. Without a limit, busy
+    /// workers could keep the calling thread from its main task, such as reading a socket.
     /// </summary>
     private const int TurnsMax = 8;
 
@@ -23,8 +25,9 @@ public sealed class ThreadLoan : IDisposable
     private bool _isReplaced;
 
     /// <param name="startReplacement">
-    /// Starts a new thread that takes over this thread's own work. It is called, on any thread, when a worker blocks
-    /// this thread, and is called again if it runs out of memory.
+    /// Starts a new thread to take over the creating thread's main task, such as reading a socket. It is called, on any
+    /// thread, when a worker blocks the creating thread. If it throws <c>OutOfMemoryException</c>, it is called again
+    /// later.
     /// </param>
     public ThreadLoan(Action startReplacement)
     {
@@ -34,9 +37,12 @@ public sealed class ThreadLoan : IDisposable
 
     internal static ThreadLoan? Current => _current;
 
-    /// <summary>Runs the workers that this thread has woken, most recent first. The caller must hold no lock.</summary>
+    /// <summary>
+    /// Runs the workers that the current thread has woken, most recently woken first. The caller must hold no lock.
+    /// </summary>
     /// <returns>
-    /// False if another thread has taken over meanwhile, in which case this one must stop its own work.
+    /// False if a replacement thread was started meanwhile. The caller must then abandon its main task, such as reading
+    /// a socket, because the replacement has taken it over.
     /// </returns>
     public bool RunWorkers()
     {
@@ -57,7 +63,10 @@ public sealed class ThreadLoan : IDisposable
         }
     }
 
-    /// <summary>Signals the workers that this thread has woken to run on their own threads instead.</summary>
+    /// <summary>
+    /// Signals the dedicated thread of each worker that is waiting for <c>RunWorkers</c>, so that the worker runs there
+    /// instead of on the current thread.
+    /// </summary>
     public void HandOver()
     {
         while (_woken.TryPop(out var worker))
@@ -94,7 +103,8 @@ public sealed class ThreadLoan : IDisposable
             }
             catch (OutOfMemoryException)
             {
-                // No thread could be started. This thread keeps its own work, and the next check tries again.
+                // No replacement thread could be started. The blocked thread stays responsible for its main task, and
+                // the next check for a blocked thread tries again.
             }
         }
     }

@@ -11,8 +11,8 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
     public const int EntriesMax = 12;
 
     /// <summary>
-    /// The minimum interval between states that differ only in a reset election timer. In an idle cluster, the recorded
-    /// heartbeats already show the resets.
+    /// The minimum interval between two recorded states if the only change is that the election timer was reset. In an
+    /// idle cluster, the recorded heartbeats already show when that happens.
     /// </summary>
     private static readonly TimeSpan TimerInterval = TimeSpan.FromSeconds(1);
 
@@ -152,7 +152,10 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
 
     private long Milliseconds(long ticks) => (long)(ticks * tick.Ticks / TimeSpan.TicksPerMillisecond);
 
-    /// <summary>A bit for each member whose vote the candidate has, in the membership's order.</summary>
+    /// <summary>
+    /// Returns a bit mask of the members that have voted for this candidate. Bit i stands for member i of the
+    /// membership.
+    /// </summary>
     private static int CountVotes(RaftNode raft)
     {
         var votes = 0;
@@ -249,7 +252,9 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
         string Role, ulong Term, NodeId? Vote, NodeId? Leader, ulong Commit, ulong Applied, EntryId Last, ulong Start,
         int Timeout, long TimerBegan, long Ticks);
 
-    /// <summary>A JSON field that a delta includes only if it has changed.</summary>
+    /// <summary>
+    /// One JSON field of the recorded state. An incremental record includes the field only if it has changed.
+    /// </summary>
     private sealed class Part
     {
         private ArrayBufferWriter<byte> _last = new();

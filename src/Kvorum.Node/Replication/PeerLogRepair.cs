@@ -29,8 +29,8 @@ internal sealed class PeerLogRepair
     private MemberRecord[] _peers;
 
     /// <summary>
-    /// The index of the newest committed membership that <see cref="_peers"/> reflects. Memberships in the log do not
-    /// count, since they may have been overwritten.
+    /// The log index of the newest committed membership that <see cref="_peers"/> was updated from. Membership entries
+    /// in this node's own log do not count, because they may be uncommitted and overwritten since.
     /// </summary>
     private LogIndex _knownAt;
     private List<Input> _inputs = [];
@@ -88,8 +88,9 @@ internal sealed class PeerLogRepair
     }
 
     /// <summary>
-    /// Passes the peer list to the transport and to <see cref="PeerIncarnationStore"/>. The membership is still
-    /// uncertain, so nothing that depends on it is persisted.
+    /// Passes the peer list to the transport and to <see cref="PeerIncarnationStore"/>. The cluster's membership is not
+    /// known for certain during a repair, so an empty membership is passed, and nothing that depends on it is
+    /// persisted.
     /// </summary>
     public void PublishPeers()
     {
@@ -137,7 +138,8 @@ internal sealed class PeerLogRepair
         }
         else if (input is Standing own && own.Peer.Value == _options.Node && own.Incarnation != AnnouncedIncarnation)
         {
-            _transport.SetPeers([]); // Reconnect, so that the peers see the new incarnation.
+            // Reconnect, so that the peers see this node's new incarnation (data directory id).
+            _transport.SetPeers([]);
             PublishPeers();
         }
     }
@@ -202,7 +204,8 @@ internal sealed class PeerLogRepair
     }
 
     /// <summary>
-    /// Returns every peer named in the options, the snapshot or the log, each with its newest record.
+    /// Returns the member record of every peer that appears in the options, the snapshot or the log. If a peer appears
+    /// more than once, its newest record is used.
     /// </summary>
     private static IEnumerable<MemberRecord> PeersOf(NodeRecovery recovery, NodeOptions options)
     {

@@ -106,7 +106,9 @@ internal sealed class StatusPublisher
         Publish(_detector.Describe(status));
     }
 
-    /// <summary>Publishes the status during a log repair, whose progress <paramref name="reason"/> describes.</summary>
+    /// <summary>
+    /// Publishes the status during a log repair. <paramref name="reason"/> describes the repair's progress.
+    /// </summary>
     public void UpdateMending(string reason, (ulong Term, ulong LastIndex) found)
     {
         if (Current.Mending != reason)

@@ -4,8 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Tracks every proposal from <see cref="Submit"/> to <see cref="Settle"/>. It queues batches while no leader is known,
-/// and tracks forwarded ones until they are log entries. Used only on the replica's thread, unless stated otherwise.
+/// Tracks every proposal from its submission (<see cref="Submit"/>) until it is applied (<see cref="Settle"/>). It
+/// queues batches of proposals while no leader is known, and tracks batches that were forwarded to the leader until
+/// they become log entries. Used only on the replica's thread, unless stated otherwise.
 /// </summary>
 /// <param name="lastRequestId">
 /// The id after which request ids start. It differs between restarts, so that a late response to an earlier process
@@ -38,14 +39,21 @@ internal sealed class Proposals(
     private int _deferred;
 
     /// <summary>
-    /// Whether a large batch was just refused, so that only small ones, such as lease renewals, are proposed.
+    /// Whether a large batch was just refused. While this is true, only small batches, such as lease renewals, are
+    /// proposed.
     /// </summary>
     private bool _isLargeRefused;
 
-    /// <summary>Whether large batches are throttled until the links have capacity. Small ones overtake them.</summary>
+    /// <summary>
+    /// Whether large batches are held back until the connections to peers have capacity. Small batches are proposed
+    /// ahead of them meanwhile.
+    /// </summary>
     private bool _isPaced;
 
-    /// <summary>Whether any command has had a timeline. Until then, steps are not timed.</summary>
+    /// <summary>
+    /// Whether any command has been submitted with a <c>ProposalTimeline</c> for tracing. Until then, no timestamps are
+    /// taken for Raft steps.
+    /// </summary>
     private volatile bool _isTimed;
 
     /// <summary>
@@ -79,7 +87,9 @@ internal sealed class Proposals(
         }
     }
 
-    /// <summary>Completes the callers of applied entries with their results. Runs on the applier's thread.</summary>
+    /// <summary>
+    /// Completes the proposals of the applied entries with their results. Runs on the applier's thread.
+    /// </summary>
     public void Settle(ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results)
     {
         _pending.Settle(entries, results, _applierCompletions);
@@ -97,7 +107,8 @@ internal sealed class Proposals(
     }
 
     /// <summary>
-    /// Fails the callers whose entries a snapshot skipped, with an unknown outcome. Runs on the applier's thread.
+    /// Fails pending proposals with an unknown outcome if this node installed a snapshot instead of applying their
+    /// entries. Runs on the applier's thread.
     /// </summary>
     public void SettleUnknown(LogIndex index)
     {
@@ -105,7 +116,9 @@ internal sealed class Proposals(
         _applierCompletions.Flush();
     }
 
-    /// <summary>Drains the submitted commands and splits them into batches. Called once per turn.</summary>
+    /// <summary>
+    /// Drains the submitted commands and splits them into batches. Called once per iteration of the replica's loop.
+    /// </summary>
     public void TakeSubmitted()
     {
         _isLargeRefused = _pauseTicks > 0;
@@ -161,7 +174,8 @@ internal sealed class Proposals(
             ? _held.FirstOrDefault(static batch => IsSmall(batch.Bytes, batch.Count))
             : head.Value;
 
-        // Limit the forwarded bytes: the transport's queue would overflow, and a dropped batch has an unknown outcome.
+        // Limit the bytes in flight to the leader. Otherwise the transport's queue could overflow and drop a batch,
+        // whose outcome would then be unknown.
         if (_current is null || ForwardedBytes > 3 * batchBytesMax)
         {
             return null;
@@ -170,7 +184,10 @@ internal sealed class Proposals(
         return new Propose(_current.Commands.AsMemory(0, _current.Count), ++_lastRequestId);
     }
 
-    /// <summary>Updates throttling and timelines after a Raft step, before its effects are carried out.</summary>
+    /// <summary>
+    /// Updates the throttle and the proposals' tracing timestamps. Call it after each Raft step, before the step's
+    /// effects are carried out.
+    /// </summary>
     public void Stepped(RaftNode raft, Input input, Effects effects)
     {
         if (_throttle.AppendedBytes > 0 || input is Propose)
@@ -193,8 +210,8 @@ internal sealed class Proposals(
     private long ForwardedBytes => _forwarded.Sum(static batch => batch.Bytes);
 
     /// <summary>
-    /// The bytes of large forwarded batches. Small ones are excluded: they are not throttled, so a steady flow would
-    /// starve the large ones.
+    /// The total size of the large batches that are in flight to the leader. Small batches are not counted: they are
+    /// never throttled, so a steady flow of them would keep large batches throttled forever.
     /// </summary>
     private long LargeForwardedBytes =>
         _forwarded.Sum(static batch => IsSmall(batch.Bytes, batch.Waiters.Length) ? 0 : batch.Bytes);
@@ -233,8 +250,8 @@ internal sealed class Proposals(
                 _queue.Release(_current.Count, _current.Bytes);
                 break;
             case ProposeResult.Forwarded:
-                // The batch counts against the limits until the leader responds, which bounds the data sent to a silent
-                // leader.
+                // Keep counting the batch against the queue's limits until the leader responds. That bounds the amount
+                // of data sent to an unresponsive leader.
                 _forwarded.Add(new ForwardedBatch(propose.RequestId, _current)
                 {
                     SentAt = _throttle.Now,
@@ -307,7 +324,8 @@ internal sealed class Proposals(
     public void OnTransfer(long untilTick) => _forwarded.ForEach(batch => batch.AwaitedUntil ??= untilTick);
 
     /// <summary>
-    /// Fails the batches in flight to the old leader with an unknown outcome, unless it is transferring leadership.
+    /// Fails the batches that were forwarded to the old leader and have no response yet; their outcome is unknown.
+    /// Batches keep waiting if the old leader is handing over in a leadership transfer.
     /// </summary>
     public void OnLeaderChanged()
     {
@@ -318,7 +336,10 @@ internal sealed class Proposals(
         _throttle.Clear();
     }
 
-    /// <summary>Fails the proposals that would time out before this impaired node recovers.</summary>
+    /// <summary>
+    /// Fails the proposals whose deadline is at or before <c>untilTick</c>. It is called while this node is impaired,
+    /// for example by a full disk, and is not expected to recover before that tick.
+    /// </summary>
     public void Refuse(long untilTick, Impairment impairment)
     {
         var unknown = new OutcomeUnknownException(
@@ -429,7 +450,8 @@ internal sealed class Proposals(
     private static bool IsSmall(long bytes, int commands) => bytes <= commands * (long)Propose.SmallCommandBytes;
 
     /// <summary>
-    /// Requeues a refused batch ahead of newer ones, and pauses until the next tick or change of leader.
+    /// Puts a refused batch back in the queue, ahead of newer batches. Nothing more is proposed until the next tick or
+    /// change of leader.
     /// </summary>
     private void Defer(ProposalBatch batch)
     {

@@ -2,7 +2,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Orleans;
 
-/// <summary>Everything the providers log. Ids 4600–4619, never reused.</summary>
+/// <summary>
+/// All log messages of the Orleans providers. Their event ids are 4600–4619, and an id is never reused.
+/// </summary>
 internal static partial class Log
 {
     [LoggerMessage(4600, LogLevel.Warning, "Kvorum is unavailable for {Provider}; will retry: {Problem}")]

@@ -48,7 +48,10 @@ internal sealed class ProviderConnection : IDisposable
     /// <summary>The prefix of all keys of this Orleans service.</summary>
     public KeyPath Root { get; }
 
-    /// <summary>Waits until a key below <paramref name="path"/> can be read. A refusal is not retried.</summary>
+    /// <summary>
+    /// Waits until Kvorum is available, by retrying a read under <paramref name="path"/>. If the cluster refuses the
+    /// read, it fails without retrying.
+    /// </summary>
     public async Task StartAsync(KeyPath path, CancellationToken cancel)
     {
         var startedAt = Stopwatch.GetTimestamp();

@@ -7,8 +7,9 @@ namespace Kvorum.Protocol.Tls;
 /// <summary>Decides whether the other end's certificate is trusted, for nodes and clients alike.</summary>
 /// <remarks>
 /// As in Go, every certificate in the trust file is a trust anchor: a root, an intermediate CA, or the presented
-/// certificate itself. .NET accepts only self-signed anchors, but it verifies each link of a partial chain, so this
-/// class uses its results up to the first anchor. Revocation is not checked.
+/// certificate itself. .NET accepts only self-signed anchors, but it still verifies each link of an incomplete chain.
+/// This class therefore uses .NET's results for the certificates up to the first anchor, and ignores the rest.
+/// Revocation is not checked.
 /// </remarks>
 public static class CertificateTrust
 {
@@ -34,9 +35,14 @@ public static class CertificateTrust
         return policy;
     }
 
-    /// <summary>Evaluates the arguments of a validation callback, under a policy from <see cref="PolicyOf"/>.</summary>
-    /// <param name="trustSetting">The name of the trust file's setting, for messages.</param>
-    /// <returns>Null if the certificate is accepted.</returns>
+    /// <summary>
+    /// Decides whether to accept a certificate, given the arguments of a TLS validation callback. The chain must have
+    /// been built with a policy from <see cref="PolicyOf"/>.
+    /// </summary>
+    /// <param name="trustSetting">
+    /// The name of the setting that specifies the trusted CA file, for error messages.
+    /// </param>
+    /// <returns>The reason to refuse the certificate; null if it is accepted.</returns>
     public static string? WhyRefused(
         object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors, string trustSetting)
     {
@@ -118,8 +124,8 @@ public static class CertificateTrust
         statuses.Aggregate(X509ChainStatusFlags.NoError, (all, one) => all | one.Status);
 
     /// <summary>
-    /// Whether a certificate may sign others. X.509 version 1 has no extensions to check, and .NET accepts it only as a
-    /// root.
+    /// Whether a certificate may sign others. An X.509 version 1 certificate always passes, because it has no
+    /// extensions to check, and .NET accepts it as an issuer only if it is a root.
     /// </summary>
     private static bool IsAuthority(X509Certificate2 certificate) => certificate.Version == 1
         || (certificate.Extensions.OfType<X509BasicConstraintsExtension>().Any(one => one.CertificateAuthority)
@@ -127,7 +133,8 @@ public static class CertificateTrust
                 .All(one => one.KeyUsages.HasFlag(X509KeyUsageFlags.KeyCertSign)));
 
     /// <summary>
-    /// Whether anyExtendedKeyUsage permits the role (RFC 5280 §4.2.1.12). Go honours it, but .NET does not.
+    /// Whether the chain may be used in this role ("client" or "server") because of the anyExtendedKeyUsage value (RFC
+    /// 5280 §4.2.1.12). Go honours that value, but .NET does not.
     /// </summary>
     private static bool IsAllowedByAnyUsage(X509ChainElement[] path, string role)
     {

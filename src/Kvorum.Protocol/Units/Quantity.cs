@@ -6,7 +6,7 @@ namespace Kvorum.Protocol.Units;
 /// <summary>Parses the numbers, sizes and durations that users enter (docs/guide/server.md).</summary>
 /// <remarks>
 /// Each method returns null for invalid text. For ambiguous text it throws a <see cref="FormatException"/> whose
-/// message lists the alternatives, worded to follow "expected".
+/// message lists the possible meanings. The message is a phrase that callers put after the word "expected".
 /// </remarks>
 public static partial class Quantity
 {

@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// An open, reference-counted RocksDB database. The engine and each published state hold a reference, and the last
-/// release closes it.
+/// An open, reference-counted RocksDB database. The engine and each <c>PublishedRocksState</c> hold a reference.
+/// Releasing the last reference closes the database.
 /// </summary>
 internal sealed unsafe class Database
 {
@@ -23,7 +23,8 @@ internal sealed unsafe class Database
     {
         _path = path;
 
-        // Keep the saved compression, because opening may start a RocksDB compaction before the free space is known.
+        // Open with the last level's previous compression (LZ4 or Zstandard). Opening may start a RocksDB compaction,
+        // and the free disk space, on which that choice depends, is not known yet.
         var wasFast = options.IsCompressed && SavedOptions.Find(path, LastLevelOption) == Lz4;
         _options = new NativeOptions(options);
         if (wasFast)
@@ -37,7 +38,8 @@ internal sealed unsafe class Database
         {
             IsLastLevelFast = true;
 
-            // Restore Zstandard in these options, which the SST files of a loaded snapshot are written with.
+            // Set the options back to Zstandard now that the database is open. They are also used to write the SST
+            // files when a snapshot is loaded.
             _options.CompressLastLevel(isZstandard: true);
         }
 
@@ -184,7 +186,8 @@ internal sealed unsafe class Database
         }
         catch (IOException e) when (e.Message.Contains("Input/output error", StringComparison.Ordinal))
         {
-            Damaged?.Invoke(new EngineCorruptException(e.Message)); // Write no marker, because the device may recover.
+            // Do not write a corruption marker file, because the device may recover from an I/O error.
+            Damaged?.Invoke(new EngineCorruptException(e.Message));
             throw;
         }
     }
@@ -234,7 +237,10 @@ internal sealed unsafe class Database
         return text ?? "";
     }
 
-    /// <returns>The slice that holds the value until it is destroyed; 0 if the key does not exist.</returns>
+    /// <returns>
+    /// A RocksDB pinnable slice, which keeps <c>value</c> valid until the caller destroys the slice; 0 if the key does
+    /// not exist.
+    /// </returns>
     private nint Pin(nint readOptions, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         byte* error = null;

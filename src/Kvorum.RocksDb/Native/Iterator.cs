@@ -18,8 +18,8 @@ internal interface IForwardCursor : IDisposable
 }
 
 /// <summary>
-/// Wraps a RocksDB iterator. It always has bounds, because otherwise a move would step over every deletion marker up to
-/// the next live key, even in another table.
+/// Wraps a RocksDB iterator. The iterator is always given key bounds. Without them, one move could step over every
+/// deletion marker up to the next live key, even if that key is far outside the wanted range.
 /// </summary>
 internal sealed unsafe class Iterator : IForwardCursor
 {

@@ -3,8 +3,9 @@ using System.Runtime.InteropServices;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Bulk-loads the sorted keys of one table as SST files of the last level, bypassing memtables and compactions. Open
-/// views see the keys at once, so they must belong to a generation (key prefix) that no view reads.
+/// Bulk-loads the sorted keys of one table as SST files of the last level, bypassing memtables and compactions. The
+/// loaded keys are immediately visible even to existing RocksDB snapshots, so they must have a key prefix (a
+/// generation) that no open view reads.
 /// </summary>
 /// <param name="path">The file that is being written, on the database's file system.</param>
 internal sealed unsafe partial class TableLoader(Database database, string path) : IDisposable
@@ -66,8 +67,8 @@ internal sealed unsafe partial class TableLoader(Database database, string path)
     }
 
     /// <summary>
-    /// Deletes the unfinished file. Call it before the first put too, because a file left by a crash may be a hard link
-    /// to one that the database uses.
+    /// Deletes the unfinished SST file. Call it before the first <c>Put</c> too: a file left by a crash may be a hard
+    /// link to a file that the database uses, and must not be overwritten.
     /// </summary>
     public void Discard()
     {

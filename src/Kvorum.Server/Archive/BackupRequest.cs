@@ -4,11 +4,13 @@ using System.Text;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// The file in an archive's root that asks a cluster for a full backup (docs/formats.md, "Archive"). After the backup
-/// the leader deletes the file or, if it may not delete, writes a receipt file into its own folder (timeline).
+/// The file in an archive's root that asks a cluster for a full backup (docs/formats.md, "Archive"). After the backup,
+/// the leader deletes the file. If it lacks permission to delete, it instead writes a receipt file into its cluster's
+/// folder (timeline).
 /// </summary>
 /// <param name="Text">
-/// The target timeline's name and a random id. Release 0.3 writes an empty file, which addresses any cluster.
+/// The name of the target cluster's folder, and a random id. Release 0.3 writes an empty file, which any cluster may
+/// handle.
 /// </param>
 internal sealed record BackupRequest(string Text)
 {
@@ -17,8 +19,8 @@ internal sealed record BackupRequest(string Text)
     private const int BytesMax = 256;
 
     /// <summary>
-    /// A timeline that has had no new file for this long is considered inactive. A running cluster adds a file every
-    /// five seconds.
+    /// A cluster's folder in the archive (its timeline) is considered inactive if it has had no new file for this long.
+    /// A running cluster adds a file every five seconds.
     /// </summary>
     private const long SilenceMillisecondsMax = 30_000;
 
@@ -42,8 +44,10 @@ internal sealed record BackupRequest(string Text)
         }
     }
 
-    /// <summary>Asks the cluster that wrote last for a full backup, and waits for it.</summary>
-    /// <param name="timelines">The timelines to choose from; at least one.</param>
+    /// <summary>
+    /// Requests a full backup from the cluster that wrote to the archive most recently, and waits for that backup.
+    /// </summary>
+    /// <param name="timelines">The clusters' folders in the archive to choose from; at least one.</param>
     /// <param name="wait">Pauses between two polls, or throws to give up.</param>
     /// <exception cref="ArchiveException">
     /// Several clusters write the archive, or the chosen cluster took no backup.
@@ -57,15 +61,16 @@ internal sealed record BackupRequest(string Text)
         using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{asked.Name} {Guid.NewGuid():N}\n"));
         store.Put(FileName, content, cancel);
 
-        // Wait until the request file is deleted or has a receipt. It is read again each time, because a later request
-        // may overwrite this one.
+        // Wait until the leader has deleted the request file or written a receipt file for it. Read the request file
+        // again on each poll, because a later request may overwrite this one.
         while (Read(store, CancellationToken.None) is { } request
             && !store.Exists($"{asked.Name}/{request.Receipt}", CancellationToken.None))
         {
             wait();
         }
 
-        // Search new timelines too, because a cluster that replaced the chosen one handles its requests.
+        // Also search the timelines (cluster folders) that were created while waiting. If another cluster has replaced
+        // the chosen one, that new cluster handles the request.
         return Timeline.All(store, cancel).Except(known).Append(asked)
             .SelectMany(timeline => timeline.Fulls(cancel)).Except(before).MaxBy(file => file.Time)
             ?? throw new ArchiveException($"The request was removed without a full backup in {asked.Name}.");

@@ -22,7 +22,8 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
     /// </summary>
     private const int Buckets = 4_096;
 
-    // A leaky bucket per address and user name: ten failures at once, then two per second.
+    // Failed attempts are rate-limited by a leaky bucket per address and user name, which allows a burst of ten and
+    // then two per second.
     private static readonly TimeSpan FailureCost = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan Allowance = 10 * FailureCost;
     private static readonly TimeSpan DelayMax = TimeSpan.FromSeconds(2);
@@ -33,7 +34,10 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
     private readonly TimeSpan[] _bucketsEmptyAt = new TimeSpan[2 * Buckets];
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
 
-    /// <summary>Running and successful checks, by a keyed digest of the name, hash and password.</summary>
+    /// <summary>
+    /// The password checks that are running or have succeeded. The dictionary's key is a keyed hash of the user name,
+    /// the stored password hash and the supplied password.
+    /// </summary>
     private readonly Dictionary<UInt128, Task<bool>> _checks = [];
 
     [GeneratedRegex(@"^\$2[aby]\$(0[4-9]|[12][0-9]|3[01])\$[./A-Za-z0-9]{53}\z")]
@@ -45,7 +49,10 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
             ? _queue.RunAsync(ClientSource.Of(address), () => Bcrypt.HashPassword(password, cost))
             : throw new ArgumentException($"bcrypt: password length exceeds {BytesMax} bytes");
 
-    /// <param name="hash">Null for an unknown user, which takes as long as a wrong password.</param>
+    /// <param name="hash">
+    /// The stored password hash; null for an unknown user. Rejecting an unknown user takes as long as rejecting a wrong
+    /// password.
+    /// </param>
     /// <exception cref="CallerRefusedException">There were too many attempts; the password was not checked.</exception>
     public Task<bool> VerifyAsync(string name, string? hash, string password, IPAddress? address)
     {
@@ -76,8 +83,8 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
                     _checks.Clear();
                 }
 
-                // Count the attempt as a failure in advance, so that parallel guesses are limited too. A success is
-                // refunded.
+                // Count the attempt as a failure before checking the password, so that parallel guesses are
+                // rate-limited too. If the password is correct, the failure is subtracted again.
                 _bucketsEmptyAt[bucket] = now + level + FailureCost;
                 check = CheckAsync(level > Allowance ? level - Allowance : TimeSpan.Zero);
                 _checks[id] = check;

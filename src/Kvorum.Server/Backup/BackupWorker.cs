@@ -1,8 +1,8 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// Runs one operation at a time on a disk that may hang. A blocked system call cannot be cancelled, so its thread is
-/// abandoned, and no other starts until it returns.
+/// Runs one operation at a time on a disk that may hang. A blocked system call cannot be cancelled, so the thread that
+/// made it is abandoned. No further operation starts until that call returns.
 /// </summary>
 internal sealed class BackupWorker(TimeProvider time)
 {

@@ -4,7 +4,9 @@ using Kvorum.Protocol.Sockets;
 
 namespace Kvorum.Server;
 
-/// <summary>HTTP clients for requests to other members, and the wording of their failures.</summary>
+/// <summary>
+/// Creates HTTP clients for requests to other members, and builds error messages for failed requests.
+/// </summary>
 internal static class MemberClient
 {
     /// <summary>Creates a handler for requests to client ports.</summary>
@@ -17,7 +19,9 @@ internal static class MemberClient
         ConnectCallback = ConnectAsync,
     };
 
-    /// <param name="login">If it has a join password, every request carries the join credentials.</param>
+    /// <param name="login">
+    /// If <c>login.JoinPassword</c> is set, every request carries the join user and password as Basic credentials.
+    /// </param>
     public static HttpClient Create(HttpMessageHandler handler, AuthOptions? login = null)
     {
         var http = new HttpClient(handler)
@@ -77,8 +81,9 @@ internal static class MemberClient
         try
         {
             await socket.ConnectAsync(context.DnsEndPoint, cancel).ConfigureAwait(false);
-            // Reading RemoteEndPoint throws if the connection was already reset. Read it here, where the handler wraps
-            // the exception in an HttpRequestException; its own later read would let it escape unwrapped.
+            // Reading RemoteEndPoint throws if the connection was already reset. Read it here, because the HTTP handler
+            // wraps exceptions from this callback in an HttpRequestException. The handler reads the property itself
+            // later, and an exception at that point would not be wrapped.
             _ = socket.RemoteEndPoint;
             return new NetworkStream(socket, ownsSocket: true);
         }

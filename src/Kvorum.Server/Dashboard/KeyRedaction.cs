@@ -26,7 +26,7 @@ internal static class KeyRedaction
     /// </summary>
     private static ReadOnlySpan<byte> LogField => "\"log\":["u8;
 
-    /// <summary>Returns the events with the keys hidden that the caller may not read.</summary>
+    /// <summary>Returns the events, after hiding the keys that the caller may not read.</summary>
     /// <param name="events">Complete events, as JSON lines or server-sent events.</param>
     public static ReadOnlyMemory<byte> Apply(
         ReadOnlyMemory<byte> events, RequestAuthorizer caller, ServerContext context)
@@ -38,8 +38,8 @@ internal static class KeyRedaction
     }
 
     /// <param name="applied">
-    /// This node's applied index. Keys in later entries are always hidden, because this node may not yet have applied a
-    /// revocation that precedes them.
+    /// This node's applied index. Keys in entries after it are always hidden, because an earlier entry that this node
+    /// has not applied yet may revoke the caller's permission.
     /// </param>
     public static ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> events, ulong applied, MayRead mayRead)
     {
@@ -95,8 +95,9 @@ internal static class KeyRedaction
             return false; // The text may describe a range ("a to b", "from a on"), so hide it.
         }
 
-        // The text before the first escape, truncation mark or '=' is a literal prefix of the key. If the text has such
-        // a character, require read access to everything under that prefix.
+        // A description may escape or truncate the key, or follow it with '='. Only the text before the first '\', '…'
+        // or '=' is certainly a prefix of the key. If there is such a character, require read access to every key with
+        // that prefix.
         var literal = keys.AsSpan().IndexOfAny('\\', '…', '=');
         if (literal < 0)
         {

@@ -147,7 +147,8 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
     }
 
     /// <summary>
-    /// One node's recent events. Age is measured from its newest event, so the last events of a dead node are kept.
+    /// One node's recent events. Events expire by their age relative to that node's newest event, not to the current
+    /// time, so the last events of a dead node are kept.
     /// </summary>
     private sealed class Backlog
     {

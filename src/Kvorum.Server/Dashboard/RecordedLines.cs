@@ -18,7 +18,7 @@ internal sealed class RecordedLines(IAsyncEnumerable<ReadOnlyMemory<byte>> block
     /// <summary>The current line's timestamp, or the previous line's if it has none.</summary>
     public double Time { get; private set; } = double.MinValue;
 
-    /// <summary>Reads this node's recording up to now.</summary>
+    /// <summary>Reads the events that this node has recorded so far, as blocks of complete lines.</summary>
 #pragma warning disable CS1998 // Async only to match the overload that reads from another node.
     public static async IAsyncEnumerable<ReadOnlyMemory<byte>> OfAsync(Recording recording)
 #pragma warning restore CS1998

@@ -4,7 +4,10 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Server;
 
 /// <summary>The state of archiving on one node, as reported in its status.</summary>
-/// <param name="IsWriting">Only the leader writes. On other nodes the lag is 0 and there is no timeline.</param>
+/// <param name="IsWriting">
+/// Whether this node writes the archive, which only the leader does. On other nodes, <c>LagSeconds</c> is 0 and
+/// <c>Timeline</c> is null.
+/// </param>
 /// <param name="Revision">The newest revision that can be restored; null while a full backup is missing.</param>
 /// <param name="LagSeconds">The time since the archive was last known to be current and restorable.</param>
 /// <param name="Problem">Why the last attempt failed; null if it succeeded.</param>
@@ -24,7 +27,10 @@ internal sealed record ArchiveStatus(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? OtherWriter { get; init; }
 
-    /// <summary>The cluster's previous timeline, if the leader could not find it and had to start a new one.</summary>
+    /// <summary>
+    /// The name of the cluster's previous folder in the archive (its timeline), if the leader could not find that
+    /// folder and had to start a new one.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? LostTimeline { get; init; }
 
@@ -34,7 +40,10 @@ internal sealed record ArchiveStatus(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsUnshared { get; init; }
 
-    /// <summary>Why this follower cannot read the leader's last file, or cannot write.</summary>
+    /// <summary>
+    /// Why this follower cannot read the last file that the leader archived, or cannot write to the archive; null if it
+    /// has no such problem.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? AccessProblem { get; init; }
 
@@ -42,7 +51,7 @@ internal sealed record ArchiveStatus(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public ArchiveMoment? Newest { get; init; }
 
-    /// <summary>The most recent gaps that this node has found, oldest first.</summary>
+    /// <summary>The most recent gaps that this node has found in the archived history, oldest first.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public IReadOnlyList<ArchiveGap>? Missing { get; init; }
 

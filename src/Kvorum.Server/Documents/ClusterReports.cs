@@ -10,7 +10,9 @@ internal sealed record LeaderReport(
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Preferred = null);
 
 /// <summary>The response of <c>/v1/upgrade</c>.</summary>
-/// <param name="RollbackRelease">The oldest release that opens this node's data, while rollback is possible.</param>
+/// <param name="RollbackRelease">
+/// The oldest release that can open this node's data; null if a rollback is not possible.
+/// </param>
 internal sealed record UpgradeReport(
     int ClusterVersion, int SupportedVersion, bool RollbackPossible, string? Advice,
     IReadOnlyList<MemberVersion> Members,
@@ -19,8 +21,12 @@ internal sealed record UpgradeReport(
 internal sealed record MemberVersion(string Name, string Id, int? Version, bool Connected);
 
 /// <summary>The response of <c>/v1/revision</c>: a revision, and a time by which the store had reached it.</summary>
-/// <param name="Exact">False if the result is only the nearest known one, and may be off by more than a second.</param>
-/// <param name="Dated">For an inexact result: whether the revision was current at the returned time.</param>
+/// <param name="Exact">
+/// False if the result is only the closest one that the node knows, and may be off by more than a second.
+/// </param>
+/// <param name="Dated">
+/// Set only if <c>Exact</c> is false. True if <c>Revision</c> was the store's current revision at <c>Time</c>.
+/// </param>
 internal sealed record RevisionTime(
     long Revision, DateTimeOffset Time, bool Exact,
     [property: JsonIgnore(Condition = WhenWritingNull)] bool? Dated = null);

@@ -15,7 +15,8 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
     {
         if (ToolHost.IsBuild)
         {
-            // A build ignores the options, which may name files that exist only in production.
+            // Skip validation when a build-time OpenAPI generator runs the application. The options are not used then,
+            // and may name files that exist only in production.
             return ValidateOptionsResult.Skip;
         }
 
@@ -81,7 +82,8 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
         && options.Members.Keys.All(member => member == options.Name);
 
     /// <summary>
-    /// Adds a missing scheme. Configuration binds HOST:PORT to a relative URI, or to one whose scheme is the host.
+    /// Adds a scheme to a URL that was configured as HOST:PORT. Configuration binding turns such text into either a
+    /// relative URI, or a URI that has the host name as its scheme.
     /// </summary>
     private static Uri WithScheme(Uri url, KvorumOptions options)
     {

@@ -3,13 +3,17 @@ using System.Globalization;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Evidence that a cluster has lost data. A cluster recreated on empty disks gets its former id, so a backup with that
-/// id and a higher revision indicates a loss, unless another cluster with the same settings wrote it.
+/// A backup that is evidence that a cluster has lost data. A cluster that is recreated on empty disks gets the same id
+/// as before. A backup with that id and a higher revision than the cluster's therefore indicates a loss, unless it was
+/// written by another cluster with the same settings.
 /// </summary>
 /// <param name="Known">The backup files with this cluster id that existed when the node started.</param>
 internal sealed record LostData(string BackupFile, long Revision, ulong Cluster, string[] Known, string DataPath)
 {
-    /// <summary>A marker file in the data directory, so that a restart does not hide a loss.</summary>
+    /// <summary>
+    /// The name of the file that records that the node started with an empty data directory. It lets the node still
+    /// detect the data loss after a restart, when the directory is not empty any more.
+    /// </summary>
     private const string MarkerName = "started-empty";
 
     /// <summary>
@@ -38,8 +42,8 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
     });
 
     /// <summary>
-    /// Dismisses the loss if the backup was moved away, or if the cluster that wrote it is still writing backups and so
-    /// must be a different one. Blocks on disk I/O.
+    /// Clears the suspicion of data loss, and returns true, in two cases: the backup was moved away, or the cluster
+    /// that wrote it has written another backup since and must therefore be a different cluster. Blocks on disk I/O.
     /// </summary>
     public bool TryDismiss()
     {
@@ -63,7 +67,8 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return null; // The backup schedule creates the directory, or reports why it cannot.
+            // Ignore the error. The scheduled backup job creates the backup directory, or reports why it cannot.
+            return null;
         }
     }
 

@@ -12,14 +12,16 @@ namespace Kvorum.Server.Etcd;
 /// </summary>
 internal static class LockQueue
 {
-    /// <summary>The TTL of the lease granted to a caller that supplies none. It is never renewed.</summary>
+    /// <summary>
+    /// The TTL of the lease that the server grants if the caller supplies no lease. That lease is never renewed.
+    /// </summary>
     private const long OwnLeaseSeconds = 60;
 
     /// <summary>Puts the caller's key into the queue. A key that is there already keeps its position.</summary>
     /// <remarks>
-    /// An existing key is still written again, which changes its mod revision. An earlier, abandoned call may have a
-    /// delayed clean-up pending on another node, and the new revision keeps that from deleting the key after this retry
-    /// has acquired the lock.
+    /// An existing key is written again on purpose, to change its mod revision. An earlier, abandoned call may still be
+    /// about to delete the key through another node. That delete is conditional on the old mod revision, so it cannot
+    /// remove the key after this retry has acquired the lock.
     /// </remarks>
     public static async Task<KeyValue> EnterAsync(
         ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value, GrpcCall call)
@@ -36,7 +38,8 @@ internal static class LockQueue
         var result = await call.ProposeAsync(new Txn([], [put, read], [])).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         var done = (TxnResult)result.Detail!; // Not null: a successful transaction has a result.
-        // Keep the row charged to the memory budget, because it is held for the whole wait.
+        // Keep the returned row counted in the memory budget, because the caller holds it for as long as it waits in
+        // the queue.
         call.Memory.Overdraw(call.Memory.Response.Bytes);
         call.Memory.ReleaseResponse();
         return ((RangeResult)done.Results[^1]).Rows[0];
@@ -109,8 +112,9 @@ internal static class LockQueue
     }
 
     /// <summary>
-    /// Deletes the caller's key, unless another call has written it since. The key is also kept if an earlier call
-    /// created it and it is first in the queue, because that call may hold the lock.
+    /// Removes the caller from the queue by deleting its key. The key is kept if another call has written it since. It
+    /// is also kept if an earlier call created it and it is first in the queue, because that earlier call may hold the
+    /// lock.
     /// </summary>
     private static async Task LeaveAsync(ReadOnlyMemory<byte> name, KeyValue ownRow, GrpcCall call)
     {

@@ -56,8 +56,8 @@ internal static class DiskFindings
     }
 
     /// <summary>
-    /// Describes when the first node's quota and the first node's disk will be full, unless that is soon enough to be
-    /// reported as a finding.
+    /// Predicts when the storage quota and the disk will be full, each for the node on which that will happen first. A
+    /// prediction is omitted if it is soon enough to be reported as a finding instead.
     /// </summary>
     public static IEnumerable<string> Outlook(Checkup checkup) => checkup.Responding
         .SelectMany(node => new[] { ("quota", node.Now.SelfCheck?.Quota), ("disk", node.Now.SelfCheck?.Disk) }
@@ -115,7 +115,8 @@ internal static class DiskFindings
             + $"{TimeText.Of(forecast.FullInSeconds)}.";
 
     /// <summary>
-    /// Checks recent syncs for slowness. Syncs since the start are used only for a node without a self-check.
+    /// Reports a slow disk, based on the node's recent syncs. If there are too few of those, and the node's release has
+    /// no self-check of its own, it uses all syncs since the node started.
     /// </summary>
     private static Finding? Syncs(Checkup checkup, NodeCheckup node) => node switch
     {

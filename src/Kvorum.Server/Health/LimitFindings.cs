@@ -8,8 +8,8 @@ internal static class LimitFindings
     private const int ConnectionsPercentMax = 90;
 
     /// <summary>
-    /// Fewer free inodes than this are reported. It is enough for the files of a snapshot, some log segments and a
-    /// compaction in the storage engine.
+    /// A finding is reported if fewer inodes than this are free. This many are enough for the files of a snapshot, some
+    /// log segments and a compaction in the storage engine.
     /// </summary>
     private const ulong FreeInodesMin = 100;
 

@@ -11,8 +11,8 @@ internal static class KeyText
 {
     public const int SegmentBytes = 3 * 1024;
 
-    /// <summary>Decodes the key of a path, percent-encoded or base64url.</summary>
-    /// <exception cref="ProblemException">It is malformed, empty or too long.</exception>
+    /// <summary>Decodes the key in a URL path, which is either percent-encoded or in base64url.</summary>
+    /// <exception cref="ProblemException">The key is malformed, empty or too long.</exception>
     public static byte[] FromPath(ReadOnlySpan<char> encoded, bool isBase64 = false)
     {
         byte[] key;
@@ -71,8 +71,9 @@ internal static class KeyText
     }
 
     /// <summary>
-    /// Writes bytes as a JSON property: as text if they are valid UTF-8, otherwise as base64. It writes in segments,
-    /// because <c>Utf8JsonWriter</c> requests a buffer of up to six times a string's length.
+    /// Writes bytes as a JSON property: as text if they are valid UTF-8, otherwise as base64. It writes the value in
+    /// segments to save memory, because <c>Utf8JsonWriter</c> requests a buffer of up to six times the length of each
+    /// string that it is given.
     /// </summary>
     /// <returns>True for text, false for base64.</returns>
     public static bool WriteValue(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)

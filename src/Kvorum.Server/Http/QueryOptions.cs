@@ -97,7 +97,7 @@ internal readonly struct QueryOptions()
         ? User
         : throw Wrong("user", $"a name of 1 to {AuthLimits.NameBytesMax} bytes without control characters", User);
 
-    /// <summary>The prefix, checked against the length limit of quota prefixes.</summary>
+    /// <summary>The "prefix" parameter. Throws if it is longer than the prefix of a quota may be.</summary>
     public byte[] ShortPrefix => Prefix.Length <= PrefixQuota.PrefixBytesMax
         ? Prefix
         : throw new ProblemException(

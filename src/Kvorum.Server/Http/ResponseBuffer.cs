@@ -12,7 +12,10 @@ namespace Kvorum.Server.Rest;
 /// </param>
 internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWriter<byte>, IDisposable
 {
-    /// <summary>Uses relaxed escaping, which is safe because every response has a "nosniff" header.</summary>
+    /// <summary>
+    /// Does not escape HTML characters in JSON. That is safe, because every response has the header
+    /// "X-Content-Type-Options: nosniff", so browsers do not treat it as HTML.
+    /// </summary>
     private static readonly JsonWriterOptions JsonOptions = new()
     {
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
@@ -29,7 +32,9 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
     private byte[] _bytes = LargeArray.Rent(1024);
     private int _length;
 
-    /// <summary>Sends a body that is in memory already, without a second copy of it in the web server.</summary>
+    /// <summary>
+    /// Sends a body that is already in memory, without making the web server buffer a second copy of it.
+    /// </summary>
     public static ValueTask WriteAsync(HttpContext http, ReadOnlyMemory<byte> body) => WriteAsync(http, null, body);
 
     public byte[] ToArray() => [.. (_full ?? []).SelectMany(part => part.ToArray()), .. _bytes.AsSpan(0, _length)];

@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Runs the server's background jobs and timers. If one throws, it logs the exception and restarts the job. The
-/// returned tasks never fail. Thread-safe.
+/// Runs the server's background jobs and timers. If a job throws, this class logs the exception and restarts the job.
+/// The returned tasks never fail. Thread-safe.
 /// </summary>
 #pragma warning disable CA1001 // The token source has no timer, and a job that hangs may use it after the stop.
 internal sealed class JobRunner(ILogger logger, TimeProvider time)
@@ -14,7 +14,9 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
     /// <summary>After this many consecutive failures, a job is considered to be failing persistently.</summary>
     public const int FailuresMax = 10;
 
-    /// <summary>A run that lasts this long resets the count of consecutive failures.</summary>
+    /// <summary>
+    /// If a job runs at least this long before it fails, its count of consecutive failures starts again.
+    /// </summary>
     public static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(5);
 
     /// <summary>A job's failures are logged at most once per this interval.</summary>
@@ -46,7 +48,10 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
         }
     }
 
-    /// <summary>Runs a job that its caller stops and awaits.</summary>
+    /// <summary>
+    /// Runs a job, and restarts it after each failure. Unlike with <c>Start</c>, the caller is responsible for stopping
+    /// the job and awaiting its task.
+    /// </summary>
     public async Task RunAsync(Job job, Func<CancellationToken, Task> run, CancellationToken stop)
     {
         var inARow = 0L;
@@ -65,7 +70,10 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
         }
     }
 
-    /// <summary>Runs work once. A failure is only logged, because the next trigger runs it again.</summary>
+    /// <summary>
+    /// Runs the work once, without retrying. A failure is only logged, because the caller runs the work again the next
+    /// time it is triggered.
+    /// </summary>
     public async Task RunOnceAsync(Job job, Func<Task> run)
     {
         if (await AttemptAsync(job, run).ConfigureAwait(false) is { } error)
@@ -93,7 +101,10 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
         }
     }
 
-    /// <summary>Ignores an exception from a report, because the application's logger may itself be failing.</summary>
+    /// <summary>
+    /// Runs an action that reports a job's failure, and ignores any exception from it, because the application's logger
+    /// may itself be failing.
+    /// </summary>
     private static void IgnoreFailure(Action report)
     {
         try

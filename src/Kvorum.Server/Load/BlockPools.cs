@@ -6,12 +6,13 @@ using Microsoft.AspNetCore.Connections;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Buffer pools for the client port. Kestrel's own pools retain their peak size for minutes, outside the budget. These
-/// retain a fixed amount and leave the rest to the garbage collector.
+/// Buffer pools for the client port. They replace Kestrel's pools, which stay at their peak size for minutes without
+/// counting against the memory budget. These pools retain a fixed amount of memory, and leave any further blocks to the
+/// garbage collector.
 /// </summary>
 /// <remarks>
-/// Up to half of that amount is a stock of large blocks for sockets, so that one system call can transfer a large
-/// value. An idle socket holds no block, and small blocks are used when the stock is empty.
+/// Up to half of the retained memory is a fixed supply of large blocks for sockets (the stock), so that one system call
+/// can transfer a large value. An idle socket holds no block. Small blocks are used when all large ones are in use.
 /// </remarks>
 internal sealed class BlockPools : IMemoryPoolFactory<byte>
 {
@@ -43,14 +44,14 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
     public long RentedBytes => Volatile.Read(ref _rentedBytes);
 
     /// <summary>
-    /// Returns the pool for HTTP/2 streams. It never uses the stock of large blocks, because a stream may hold a few
-    /// bytes for a long time.
+    /// Returns the pool for HTTP/2 streams. That pool never hands out the large blocks that are reserved for sockets,
+    /// because a stream may keep a block for a long time to hold only a few bytes.
     /// </summary>
     public static MemoryPool<byte> ForStreams(MemoryPool<byte> pool) => (pool as SocketPool)?.Streams ?? pool;
 
     /// <summary>
-    /// Whether more large blocks may be rented for rows and responses. Their total is limited to the same amount as the
-    /// sockets' stock of large blocks.
+    /// Whether more large blocks may be rented for rows and responses. Their total size has a separate limit, which is
+    /// equal to the limit on the large blocks for sockets.
     /// </summary>
     public static bool HasSpace(MemoryPool<byte> pool) => pool is StreamPool { HasSpace: true };
 
@@ -78,7 +79,8 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
         public StreamPool Streams { get; } = new(pools);
 
         /// <summary>
-        /// The block size that can always be rented. A block is larger while the stock of large blocks lasts.
+        /// The size of a small block, which can always be rented. <c>Rent</c> returns a large block instead if one is
+        /// available.
         /// </summary>
         public override int MaxBufferSize => BlockBytes;
 
@@ -96,8 +98,8 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
         private readonly ConcurrentQueue<Block> _free = new();
 
         /// <summary>
-        /// Allows large blocks. Kestrel would otherwise rent them from the shared array pool, where they are not
-        /// counted.
+        /// Returns the size of a large block, so that Kestrel rents large blocks from this pool. Otherwise it would
+        /// rent them from the shared array pool, where they are not counted.
         /// </summary>
         public override int MaxBufferSize => StockBlockBytes;
 

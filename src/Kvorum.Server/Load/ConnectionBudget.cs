@@ -10,7 +10,7 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// Keeps Kestrel's client connections and their buffers within the memory budget and the open-file limit. It also
-/// resizes the budget to fit the heap.
+/// resizes the memory budget according to how much of the heap is free.
 /// </summary>
 internal sealed class ConnectionBudget
 {
@@ -45,7 +45,9 @@ internal sealed class ConnectionBudget
     private int _isFreeing;
     private volatile bool _hasTls;
 
-    /// <summary>This is false for an embedded node, whose heap belongs to the application.</summary>
+    /// <summary>
+    /// Whether the node has the process to itself. False for an embedded node, whose heap belongs to the application.
+    /// </summary>
     private volatile bool _ownsProcess;
 
     public ConnectionBudget(MemoryBudget budget, DescriptorBudget descriptors)
@@ -62,8 +64,8 @@ internal sealed class ConnectionBudget
     public IMemoryPoolFactory<byte> Pools => _pools;
 
     /// <summary>
-    /// How many bytes a socket may buffer before its input passes the <see cref="ReadGate"/>. With a small budget, that
-    /// is only one block.
+    /// How many bytes a socket may read ahead while it waits for the <see cref="ReadGate"/> to pass its input to the
+    /// web server. If the memory budget is small, this is a single 4 KiB block.
     /// </summary>
     public int ReadAheadBytes =>
         _budget.BytesMax < (long)ServerLimits.ClientConnectionsMax * ServerLimits.SocketBufferBytes
@@ -71,35 +73,39 @@ internal sealed class ConnectionBudget
             : ServerLimits.SocketBufferBytes;
 
     /// <summary>
-    /// The number of connections (excluding temporary ones), their limit, and the open-file limit if that determines
-    /// their limit.
+    /// The number of connections and the maximum allowed, both excluding temporary connections (those accepted beyond
+    /// capacity). <c>OpenFilesMax</c> is the open-file limit if that determines the maximum, and otherwise null.
     /// </summary>
     public (int Count, int CountMax, int? OpenFilesMax) Occupancy => (
         _connections.LastingCount, _connections.LastingMax, _connections.IsReduced ? _descriptors.Limit : null);
 
     /// <summary>
-    /// The memory that connections, streams and watchers hold beyond the base budget. It is borrowed from the stored
-    /// state, which may need it later.
+    /// The memory that connections, streams and watchers hold beyond the budget's base size (<c>BytesMax</c>). It comes
+    /// out of the memory meant for stored data, so it may have to be given back when that data grows.
     /// </summary>
     public long LentBytes => Math.Max(0, _budget.BytesOf(Pool.Connections) - _budget.BytesMax);
 
     /// <summary>The total size of the buffers that Kestrel holds for HTTP/2 streams.</summary>
     public long BufferedBytes => Volatile.Read(ref _bufferedBytes);
 
-    /// <summary>Buffers of streams and sockets that no reservation covers, as when clients stall.</summary>
+    /// <summary>
+    /// The bytes in stream and socket buffers that are not reserved in the memory budget. They accumulate when clients
+    /// stall, for example.
+    /// </summary>
     private long UnreservedBytes => Math.Max(0, Math.Max(_pools.RentedBytes, BufferedBytes)
         - WaitingBytes - _budget.BytesOf(MemoryUse.Small)
         - ((_budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses)) / 2));
 
     /// <summary>
-    /// The buffered bytes of waiting request bodies that count as reserved. They stop counting when stored data grows
-    /// into the free memory that covered them.
+    /// The buffered bytes of request bodies that are waiting for memory. They are treated as reserved, but only as far
+    /// as free memory or the budget's base size covers them, so the amount can shrink as stored data grows.
     /// </summary>
     private long WaitingBytes => Math.Min(_budget.WaitingBodyBytes, Math.Max(_budget.FreeBytes, _budget.BytesMax));
 
     /// <summary>
-    /// The read-ahead buffers of connections that wait at the read gate. Such connections have not stalled, so their
-    /// buffers may use the free part of the connection pool.
+    /// The bytes that connections have read ahead while they wait for the <c>ReadGate</c> to pass their input to the
+    /// web server. These connections have not stalled, so their buffers may use the free part of the budget's
+    /// <c>Pool.Connections</c>.
     /// </summary>
     private long GatedBytes => Math.Clamp(
         _budget.LimitOf(Pool.Connections) - _budget.BytesOf(Pool.Connections), 0, (long)_gate.Waiters * ReadAheadBytes);
@@ -109,14 +115,15 @@ internal sealed class ConnectionBudget
 
     public void Configure(Http2Limits limits)
     {
-        // Set the stream limit high enough that the budget rejects watches first, because a client at the stream limit
-        // hangs instead of seeing an error.
+        // Set the HTTP/2 stream limit so high that the memory budget runs out before it is reached. The budget rejects
+        // a watch with an error, whereas a client that reaches the stream limit just hangs.
         var heapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
         limits.MaxStreamsPerConnection =
             (int)Math.Clamp(heapBytes / MemoryCosts.StreamBytes, 100, GrpcLimits.StreamsPerConnectionMax);
         limits.InitialStreamWindowSize = _budget.StreamWindowBytes;
 
-        // Requests that wait for memory must not use up the window that the others on their connection need.
+        // Use a large connection-level flow-control window, so that requests waiting for memory do not use it up and
+        // block the other requests on the same connection.
         limits.InitialConnectionWindowSize = (int)Math.Clamp(heapBytes, 1 << 20, 1 << 30);
     }
 
@@ -137,8 +144,9 @@ internal sealed class ConnectionBudget
             _hasTls = true;
         }
 
-        // Once connections exceed the base budget, charge the TLS library's native buffers too. The memory outside the
-        // heap has space only for those of the first connections.
+        // Once connections use more memory than the budget's base size (BytesMax), also count the TLS library's native
+        // buffers. The memory outside the heap has room only for the native buffers of the connections within that
+        // size.
         var tlsBytes = MemoryCosts.TlsBytes + (LentBytes > 0 ? MemoryCosts.TlsNativeBytes : 0);
         var pool = connection.Features.GetRequiredFeature<IMemoryPoolFeature>().MemoryPool;
         var socket = connection.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
@@ -165,10 +173,12 @@ internal sealed class ConnectionBudget
     };
 
     /// <summary>
-    /// Periodically resizes the budget to the memory that the node's stored state leaves free, and closes connections
-    /// that exceed it.
+    /// Periodically resizes the memory budget to the memory that the node's stored data leaves free, and closes
+    /// connections if they exceed the new budget.
     /// </summary>
-    /// <param name="node">Returns null if the budget has a fixed size.</param>
+    /// <param name="node">
+    /// Returns the node whose free memory determines the budget, or null if the budget has a fixed size.
+    /// </param>
     public async Task RunAsync(Func<KvorumNode?> node, CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
@@ -215,7 +225,8 @@ internal sealed class ConnectionBudget
 
     private void RunTurn(Action turn)
     {
-        // Taking the lock delays the read gate's next batch of input while another thread is freeing memory.
+        // Wait for the lock, so that the ReadGate passes no more input to the web server while another thread is
+        // freeing memory.
         lock (_measuring)
         {
             FitProcess();
@@ -225,8 +236,8 @@ internal sealed class ConnectionBudget
     }
 
     /// <summary>
-    /// Measures the heap and the container, and frees memory if either is nearly full. A burst can fill them between
-    /// two periodic resizes.
+    /// Measures the memory use of the heap and of the container, and frees memory if either is nearly full. The
+    /// periodic resizing of the budget is not enough, because a burst of traffic can fill them between two resizes.
     /// </summary>
     private void FitProcess()
     {
@@ -277,13 +288,17 @@ internal sealed class ConnectionBudget
         var unaccounted = _heap.UnaccountedBytes;
         _budget.Resize(status.SpareMemoryBytes - unaccounted, status.FreeMemoryBytes - unaccounted, buffers);
 
-        // Claim memory from MVCC history: one base budget for large payloads, plus twice the clients' other memory, so
-        // that they can keep growing while history is being trimmed.
+        // Tell the node how much memory to keep free for clients by trimming MVCC history. Claim the budget's base size
+        // (BytesMax) for large payloads, plus twice the other memory that clients hold, so that their use can keep
+        // growing while history is being trimmed.
         var payloads = _budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses);
         node.MemoryArbiter.ClaimedBytes = (2 * Math.Max(0, held - payloads)) + _budget.BytesMax + unaccounted;
     }
 
-    /// <summary>Closes connections when the container is nearly full. TLS buffers grow outside the heap.</summary>
+    /// <summary>
+    /// Closes connections when the container's memory is nearly used up. Checking the heap is not enough, because TLS
+    /// buffers are allocated outside it.
+    /// </summary>
     private void FitContainer()
     {
         var bytes = _hasTls ? _container.ReclaimMemory(LentBytes) : 0;
@@ -296,8 +311,8 @@ internal sealed class ConnectionBudget
     private static long LastingBytesOf(OpenConnection connection) => connection.IsTemporary ? 0 : connection.HeldBytes;
 
     /// <summary>
-    /// Serves a temporary connection long enough for a health probe, one command, or a login that makes it a regular
-    /// connection.
+    /// Briefly serves a connection that was accepted beyond capacity. The time is enough for a health probe, one
+    /// command, or a login that turns it into a regular connection.
     /// </summary>
     private async Task ServeBrieflyAsync(OpenConnection open, ConnectionDelegate next)
     {
@@ -328,8 +343,9 @@ internal sealed class ConnectionBudget
     }
 
     /// <summary>
-    /// Checks memory whenever the buffer pools grow. Sockets read ahead without waiting for the read gate, so thousands
-    /// of them can fill the heap between the gate's own checks.
+    /// Checks memory use whenever the buffer pools grow. The <c>ReadGate</c> checks it too, before each batch of input,
+    /// but sockets read ahead independently of it. Thousands of sockets can therefore fill the heap between two of its
+    /// checks.
     /// </summary>
     private void OnPoolsGrown()
     {
@@ -342,8 +358,9 @@ internal sealed class ConnectionBudget
     }
 
     /// <summary>
-    /// Closes connections if their buffers exceed the limit. It does so on the calling thread, because the thread pool
-    /// lags under load; that is safe, since aborting a socket takes no HTTP/2 lock.
+    /// Closes connections if their buffers exceed the limit. It does so on the calling thread, because work queued to
+    /// the thread pool is delayed under load. Using the calling thread is safe, since aborting a socket takes no HTTP/2
+    /// lock.
     /// </summary>
     private void OnBuffersGrown()
     {
@@ -378,8 +395,8 @@ internal sealed class ConnectionBudget
             bytes = _connections.Free(bytes, static connection => connection.Buffers.Bytes);
         }
 
-        // Socket buffers cannot be attributed to a connection, so free any remaining excess by closing connections
-        // according to their reserved memory.
+        // Close connections based on the memory that they have reserved, to free any remaining excess. That excess may
+        // be in socket buffers, which are not tracked per connection.
         bytes = Math.Max(bytes, _connections.ExcessBytes - _connections.ClosingBytes);
         if (bytes > 0)
         {

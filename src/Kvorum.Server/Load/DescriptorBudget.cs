@@ -4,11 +4,13 @@ using Kvorum.Storage;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Limits connections to the file descriptors that the rest of the process does not need. Thread-safe.
+/// Limits the number of connections, so that they leave enough file descriptors for the rest of the process.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
-/// That need is measured, because it ranges from 20 descriptors to whatever an embedding application holds. Each
-/// descriptor number is probed, which unlike listing /proc needs no descriptor and also works on macOS.
+/// The descriptors that the rest of the process uses are counted at run time, because there may be as few as 20, or any
+/// number in an application that embeds the node. They are counted by testing each descriptor number. Unlike listing
+/// /proc, that needs no free descriptor and also works on macOS.
 /// </remarks>
 /// <param name="limit">Returns the current open-file limit; null if there is none.</param>
 /// <param name="engineFiles">
@@ -17,18 +19,23 @@ namespace Kvorum.Server;
 internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen, int engineFiles)
 {
     /// <summary>
-    /// The descriptors kept free for files opened between two measurements. Peer connections may use half of them.
+    /// The number of descriptors kept free for files that are opened between two counts of the descriptors in use. Peer
+    /// connections may use half of them.
     /// </summary>
     public const int SpareMax = 32;
 
     /// <summary>
-    /// Probing stops after this many unused numbers in a row, because new descriptors get the lowest free number.
+    /// The search for open descriptors stops after this many consecutive unused numbers. The system gives each new
+    /// descriptor the lowest free number, so higher ones are unlikely to be open.
     /// </summary>
     private const int GapMax = 256;
 
     private readonly Lock _lock = new();
 
-    /// <summary>Accepted connections by their descriptors. A measurement drops the closed ones.</summary>
+    /// <summary>
+    /// Accepted connections, keyed by descriptor number. Closed ones are removed when the open descriptors are next
+    /// counted.
+    /// </summary>
     private readonly Dictionary<int, (SafeHandle Socket, bool IsPeer)> _accepted = [];
 
     private int _limit;
@@ -75,14 +82,17 @@ internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen,
         {
             Count();
 
-            // Count at most one peer connection per member. Any more are transient or from non-members, and must not
-            // displace a client.
+            // Subtract at most as many peer connections as a cluster can have members. Any further ones are transient
+            // or come from non-members, and must not reduce the number of client connections.
             var peers = Math.Min(_accepted.Values.Count(connection => connection.IsPeer), ServerLimits.MembersMax);
             return Math.Max(0, Free + _accepted.Count - peers - Spare);
         }
     }
 
-    /// <summary>False if a connection that was just accepted must be closed at once.</summary>
+    /// <summary>
+    /// Registers a connection that was just accepted. Returns false if too few file descriptors are free, in which case
+    /// the caller must close it at once.
+    /// </summary>
     public bool TryAdmit(SafeHandle socket, bool isPeer)
     {
         lock (_lock)

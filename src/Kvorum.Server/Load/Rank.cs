@@ -1,6 +1,6 @@
 namespace Kvorum.Server;
 
-/// <summary>The priority of a <see cref="Tenant"/> when a pool is full.</summary>
+/// <summary>The priority of a user (<see cref="Tenant"/>) when a pool of the memory budget is full.</summary>
 internal enum Rank
 {
     /// <summary>Authentication is off, so callers cannot be told apart: first come, first served.</summary>

@@ -3,9 +3,10 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Records in the data directory that this node has written a mirror to a Redis target. The mirror's metadata keys are
-/// not enough, because Redis may evict them, even while the node is down. The file is not synced: without it, the
-/// mirror only does a full resynchronisation or refuses to overwrite existing keys.
+/// A file in the data directory that records that this node has written a mirror to a Redis target. The mirror's
+/// metadata keys in Redis are not enough, because Redis may evict them, even while the node is down. The file is not
+/// synced, because losing it is safe: the mirror then either does a full resynchronization or refuses to overwrite
+/// existing keys.
 /// </summary>
 internal sealed class MirrorClaim(string dataPath, MirrorTarget target, ILogger logger)
 {

@@ -9,14 +9,14 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Mirrors the store over one Redis connection: finds where to resume, writes the changes that the node applies, and
-/// periodically compares all keys. Any failure ends it with an exception, and the next session resumes from the
-/// metadata in Redis.
+/// Mirrors the store over one Redis connection. It finds where to resume, writes the changes that the node applies, and
+/// periodically compares all keys. Any failure ends the session with an exception, and the next session resumes from
+/// the metadata in Redis.
 /// </summary>
 /// <remarks>
-/// It has no queue of its own. The node's watcher holds recent events and reads older ones from the store, so a slow
-/// Redis does not burden the node. <see cref="MirrorKeys.Session"/> is always under WATCH, so if another writer takes
-/// over or the database is flushed, the next transaction is aborted.
+/// The session does not queue changes. Its watcher holds recent events and reads older ones from the store, so a slow
+/// Redis does not burden the node. The session always keeps a Redis WATCH on the key <see cref="MirrorKeys.Session"/>,
+/// so Redis aborts the next transaction if another writer takes over or the database is flushed.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore holds no handle; a watcher may still release it.")]
 internal sealed partial class MirrorSession
@@ -43,10 +43,16 @@ internal sealed partial class MirrorSession
     /// <summary>The revision up to which events have been taken from the watcher.</summary>
     private long _takenRevision;
 
-    /// <summary>The expected value of the session key. Any other value ends the session.</summary>
+    /// <summary>
+    /// The value that the Redis key <c>MirrorKeys.Session</c> is expected to hold. Any other value means that another
+    /// writer has taken over, and ends this session.
+    /// </summary>
     private byte[]? _fence;
 
-    /// <summary>The revision that Redis has reached, except for keys that a sweep has yet to write.</summary>
+    /// <summary>
+    /// The revision up to which changes have been written to Redis. During a pass over all keys (a sweep), the keys
+    /// that the pass has not written yet may be behind.
+    /// </summary>
     private long _revision;
 
     private ulong _recordedIndex;
@@ -54,8 +60,12 @@ internal sealed partial class MirrorSession
     private long _maintainedAt;
     private long _aliveWrittenAt;
 
-    /// <param name="token">This process's session token, which stays the same across reconnections.</param>
-    /// <param name="leased">The leased keys, carried over from earlier sessions.</param>
+    /// <param name="token">
+    /// The random token that identifies this process as the mirror's writer. It stays the same across reconnections.
+    /// </param>
+    /// <param name="leased">
+    /// Tracks the mirrored keys that have a lease. It is carried over from earlier sessions.
+    /// </param>
     public MirrorSession(
         MirrorTarget target, IKvorum kvorum, MirrorStatusPublisher publisher, byte[] token, MirrorClaim claim,
         LeasedKeys leased, TimeSpan compareInterval, ILogger logger, TimeProvider time, RedisConnection connection)
@@ -73,10 +83,10 @@ internal sealed partial class MirrorSession
         _leased = leased;
     }
 
-    /// <param name="mustFill">Forces a full resynchronisation.</param>
+    /// <param name="mustFill">Forces a full resynchronization.</param>
     /// <param name="size">
-    /// Set if Redis was full. If the store has shrunk since, a full resynchronisation may fit where replaying the
-    /// changes did not.
+    /// Non-null if an earlier session found Redis out of memory. If the store has shrunk since then, a full
+    /// resynchronization may fit into Redis even though replaying the changes did not.
     /// </param>
     public async Task RunAsync(bool mustFill, StoreSize? size, CancellationToken cancel)
     {
@@ -117,7 +127,9 @@ internal sealed partial class MirrorSession
         }
     }
 
-    /// <summary>Writes the next batch of changes, in whole revisions, as one transaction.</summary>
+    /// <summary>
+    /// Writes the next batch of changes to Redis as one transaction. A batch never splits a revision.
+    /// </summary>
     /// <returns>Whether anything was written, in which case more may be pending.</returns>
     private async Task<bool> FollowAsync(Watcher watcher, CancellationToken cancel)
     {
@@ -174,7 +186,10 @@ internal sealed partial class MirrorSession
         return _events.Count > 0;
     }
 
-    /// <summary>Returns the end of the next batch of events: about a page of bytes, in whole revisions.</summary>
+    /// <summary>
+    /// Returns the index in <c>_events</c> at which the next batch ends. A batch holds about <c>PageBytesMax</c> bytes,
+    /// and never splits a revision.
+    /// </summary>
     private int EndOfBatch()
     {
         var bytes = 0;
@@ -195,8 +210,11 @@ internal sealed partial class MirrorSession
         NeedsResync = true,
     };
 
-    /// <summary>Does the periodic work: extends TTLs, and updates the log index and the liveness key.</summary>
-    /// <returns>Whether there is more to do at once.</returns>
+    /// <summary>
+    /// Does the periodic work: extends the TTLs of leased keys, records the applied log index in Redis, and refreshes
+    /// the key that shows that the writer is alive.
+    /// </summary>
+    /// <returns>Whether more TTLs are due to be extended immediately.</returns>
     private async Task<bool> MaintainAsync(CancellationToken cancel)
     {
         if (!_leased.HasDue && _time.GetElapsedTime(_maintainedAt) < MirrorLimits.MaintenanceInterval)
@@ -296,9 +314,10 @@ internal sealed partial class MirrorSession
         }
     }
 
-    /// <summary>Executes the transaction.</summary>
+    /// <summary>Executes the pending Redis transaction.</summary>
     /// <param name="withMetadata">
-    /// Whether to write the metadata too. False for pure deletions, which must work on a full server.
+    /// Whether to write the mirror's metadata keys too. Pass false for a transaction that only deletes keys, because it
+    /// must succeed even if Redis is out of memory.
     /// </param>
     /// <returns>The responses to the transaction's commands.</returns>
     /// <exception cref="MirrorException">Redis is full, denied a command, or has another writer.</exception>
@@ -315,7 +334,8 @@ internal sealed partial class MirrorSession
         var responses = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
         if (responses[^3].IsNull && await WasEvictedAsync(responses[^1], cancel).ConfigureAwait(false))
         {
-            // Retry. The evicted key is under WATCH again, so another writer would still be detected.
+            // The transaction was aborted because Redis evicted the session key, so retry it. The first attempt ended
+            // with a new WATCH on that key, so the retry still detects another writer.
             responses = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
         }
 
@@ -344,8 +364,8 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>
-    /// Whether the session key is missing because Redis evicted it. The session then continues, since restarting would
-    /// not help: rewriting more data than Redis can hold would evict the key again.
+    /// Whether the key <c>MirrorKeys.Session</c> is missing because Redis evicted it. In that case the session
+    /// continues. Restarting would not help, because rewriting more data than Redis can hold would evict the key again.
     /// </summary>
     private async Task<bool> WasEvictedAsync(RespValue session, CancellationToken cancel) => session.IsNull
         && await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)
@@ -399,8 +419,9 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>
-    /// Returns the node's status if the mirror has reached a new log index; otherwise null. The status reads its
-    /// revision after its index, so a mirror at that revision also covers the index.
+    /// Returns the node's status if the mirror has caught up with a log index that is not yet recorded in Redis;
+    /// otherwise null. The status samples its log index before its revision, so a mirror that has reached the revision
+    /// has also reached the index.
     /// </summary>
     private NodeStatus? NewIndex()
     {

@@ -21,6 +21,6 @@ internal enum MirrorState
     /// <summary>The Redis server is out of memory.</summary>
     Full = 5,
 
-    /// <summary>This node cannot be read, because it is stopping or cannot reach a quorum.</summary>
+    /// <summary>The mirror cannot read from this node, because the node is stopping or cannot reach a quorum.</summary>
     NodeAway = 6,
 }

@@ -3,7 +3,9 @@ using Kvorum.Protocol.Resp;
 
 namespace Kvorum.Server.Mirror;
 
-/// <summary>Compares a value that a sweep has read from Redis with the store's.</summary>
+/// <summary>
+/// Compares a value that was read from Redis with the value in the store, during a pass over all keys.
+/// </summary>
 internal static class MirroredValue
 {
     /// <summary>Whether the value that Redis returned equals the row's.</summary>

@@ -5,9 +5,10 @@ namespace Kvorum.Server.OnePort;
 
 /// <summary>Decodes request headers so that Kestrel accepts the values that etcd accepts.</summary>
 /// <remarks>
-/// gRPC clients send their dial target as the authority: "#initially=[http://a:2379]", "a:2379,b:2379", "unix:/run/x".
-/// etcd ignores it. Kestrel's validation cannot be turned off, but it runs on the decoded text, so the decoder
-/// substitutes a valid value. HPACK's table holds the bytes and is not affected.
+/// gRPC clients send their dial target as the <c>:authority</c> header, for example "#initially=[http://a:2379]",
+/// "a:2379,b:2379" or "unix:/run/x". etcd ignores that header, but Kestrel validates it, and that cannot be turned off.
+/// Kestrel validates the decoded text, so the decoder here substitutes a valid value. HPACK's dynamic table holds the
+/// raw bytes, and is not affected.
 /// </remarks>
 internal static partial class HeaderDecoding
 {
@@ -30,7 +31,7 @@ internal static partial class HeaderDecoding
         ":authority" or "Host" => Authority,
         ":scheme" => Scheme,
         ":path" or ":method" or "Content-Length" or "Transfer-Encoding" => null,
-        _ => Encoding.UTF8, // Replaces invalid bytes: a cookie in Latin-1 is no reason to refuse a request.
+        _ => Encoding.UTF8, // Replace invalid bytes, so that a cookie in Latin-1 does not cause a refusal.
     };
 
     private sealed class Substituting(Regex valid, string substitute) : Encoding

@@ -8,10 +8,14 @@ using Microsoft.AspNetCore.Connections.Features;
 namespace Kvorum.Server;
 
 /// <summary>
-/// An accepted peer connection with a dedicated thread that blocks on the socket. TLS, framing and short steps of the
-/// node all run on that thread, so a message wakes one thread instead of the event loop, the pool and each worker.
+/// An accepted peer connection with a dedicated thread that blocks on the socket. That thread handles TLS and framing,
+/// and also runs the node's workers for short tasks. A message therefore wakes one thread, instead of the socket event
+/// loop, the thread pool and each worker's thread.
 /// </summary>
-/// <remarks>An asynchronous call on the socket would register it with the event loop, and undo that gain.</remarks>
+/// <remarks>
+/// Avoid asynchronous calls on the socket. They would register it with the event loop, and bring back the extra
+/// wake-ups.
+/// </remarks>
 internal sealed class PeerConnection
     : DefaultConnectionContext, IDuplexPipe, IConnectionSocketFeature, IMemoryPoolFeature
 {
@@ -43,8 +47,8 @@ internal sealed class PeerConnection
     public MemoryPool<byte> MemoryPool => BlockPool.Instance;
 
     /// <summary>
-    /// The received bytes. The first access starts the reader thread, so a connection that is rejected unread needs
-    /// none.
+    /// The received bytes. The reader thread starts on the first access to this property, so no thread is started for a
+    /// connection that is rejected before anything is read.
     /// </summary>
     public PipeReader Input
     {
@@ -67,8 +71,8 @@ internal sealed class PeerConnection
     }
 
     /// <summary>
-    /// The writer. It blocks unless <see cref="WritesAsynchronously"/> is set, which is safe because a handshake fits
-    /// the socket's buffer.
+    /// The writer for outgoing bytes. Writes are blocking unless <see cref="WritesAsynchronously"/> is set. Blocking
+    /// writes are safe because they carry only a handshake, which fits into the socket's buffer.
     /// </summary>
     public PipeWriter Output { get; }
 
@@ -96,8 +100,7 @@ internal sealed class PeerConnection
         base.Abort(abortReason);
     }
 
-    // The base method is not called, because it would dispose the token source that the base Abort cancels
-    // asynchronously.
+    // Do not call base.DisposeAsync. It would dispose a token source that base.Abort may still cancel asynchronously.
 #pragma warning disable CA2215
     public override ValueTask DisposeAsync()
 #pragma warning restore CA2215

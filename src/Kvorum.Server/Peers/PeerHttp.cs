@@ -17,7 +17,10 @@ internal sealed class PeerHttpException(string message, Exception? inner = null)
 /// <summary>HTTP/1.1 on a peer port, after a handshake that asks for it (docs/formats.md).</summary>
 internal static class PeerHttp
 {
-    /// <summary>The text that follows the all-zero hello to request HTTP.</summary>
+    /// <summary>
+    /// The text that a caller sends to request HTTP on a peer port. It follows a handshake message (hello) whose fields
+    /// are all zero.
+    /// </summary>
     public const string Request = "http";
 
     /// <param name="isExpected">Checks that the responding node is the intended one.</param>
@@ -55,7 +58,10 @@ internal static class PeerHttp
         }
     }
 
-    /// <summary>The hello of the node at a peer URL; null if none responds.</summary>
+    /// <summary>
+    /// Connects to a peer URL, and returns the handshake message (hello) in which the node there identifies itself;
+    /// null if no node responds.
+    /// </summary>
     public static async Task<ReceivedHello?> IdentifyAsync(
         Uri url, LiveCredentials credentials, CancellationToken cancel)
     {
@@ -66,7 +72,8 @@ internal static class PeerHttp
         }
         catch (PeerHttpException)
         {
-            // Expected: the callback rejects every node, which ends the connection after the hello.
+            // This is expected. The callback rejects every node, so that the connection is closed as soon as the node
+            // has identified itself.
         }
 
         return received;
@@ -84,7 +91,8 @@ internal static class PeerHttp
         await stream.WriteAsync(PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, Request), cancel)
             .ConfigureAwait(false);
 
-        // The listener sends nothing more before the first request, so this reader buffers no byte of HTTP.
+        // This reader cannot consume any HTTP bytes by reading ahead, because the listener sends nothing after the
+        // handshake until it receives the first request.
         var input = PipeReader.Create(stream, new StreamPipeReaderOptions(leaveOpen: true));
         var header = await PeerHandshake.ReadExactlyAsync(input, PeerWire.ResponseHeaderBytes, cancel)
             .ConfigureAwait(false);

@@ -27,7 +27,9 @@ internal sealed class RequestAuthorizer : IDisposable
     private CancellationTokenSource? _revoked;
     private IDisposable? _subscription;
 
-    /// <param name="method">The HTTP method, to which a member token is bound.</param>
+    /// <param name="method">
+    /// The request's HTTP method. A token from another member is valid only for the method that it was created for.
+    /// </param>
     public RequestAuthorizer(
         RequestGate gate, IRequestDeadline deadline, Credentials credentials, FrontEnd frontEnd, string method,
         IPAddress? address)
@@ -66,17 +68,21 @@ internal sealed class RequestAuthorizer : IDisposable
     /// <summary>Writes this request's audit events; null on a node without an audit log.</summary>
     public RequestAudit? Audit { get; }
 
-    /// <summary>Users and roles as far as this node has applied them.</summary>
+    /// <summary>
+    /// The users and roles that this request is checked against: those that this node has applied, or
+    /// <c>_loggedAuth</c> if that is set.
+    /// </summary>
     public AuthState Auth => _loggedAuth ?? _gate.Auth;
 
     /// <summary>
-    /// Whether this node knows the current users and roles. It can change from true to false once, when a node that
-    /// started with outdated data first contacts a leader.
+    /// Whether this node knows the current users and roles. It can change from true to false only once: when a node
+    /// that started with outdated data first contacts a leader and finds that it is behind.
     /// </summary>
     public bool IsAuthKnown => _gate.IsAuthKnown || _hasCaughtUp;
 
     /// <summary>
-    /// The authenticated user; null with authentication off, for members, and without valid credentials.
+    /// The authenticated user. It is null if authentication is off, if the caller is another cluster member, or if the
+    /// caller has no valid credentials.
     /// </summary>
     public AuthUser? User => Auth is { IsEnabled: true } state ? Principal?.UserIn(state, _gate.Budget.Time) : null;
 
@@ -146,8 +152,8 @@ internal sealed class RequestAuthorizer : IDisposable
     }
 
     /// <summary>
-    /// Checks a requirement. Before denying, it catches up with the leader, because the token or permission may be very
-    /// new.
+    /// Checks that the caller meets an access requirement. Before denying access, it catches up with the leader,
+    /// because this node may not have applied a newly created token or permission yet.
     /// </summary>
     public async ValueTask<Refusal> CheckAsync(AccessRequirement need)
     {
@@ -168,7 +174,8 @@ internal sealed class RequestAuthorizer : IDisposable
             await CatchUpWithLeaderAsync().ConfigureAwait(false);
         }
 
-        // If authentication was enabled meanwhile, the password has not been verified yet.
+        // If catching up revealed that authentication was enabled, the password has not been verified yet, so repeat
+        // the full check.
         var refusal = Check(need);
         return refusal is Refusal.WrongPassword && !wasEnabled ? await CheckAsync(need).ConfigureAwait(false) : refusal;
     }
@@ -232,8 +239,8 @@ internal sealed class RequestAuthorizer : IDisposable
     }
 
     /// <summary>
-    /// Whether the caller may see a key range in log views and events. Members may see everything, and filter it for
-    /// their own clients.
+    /// Whether the caller may see a key range in log views and events. Another cluster member may see all keys, because
+    /// it filters them itself before passing them to its own clients.
     /// </summary>
     public bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
         Principal == Principal.Member
@@ -255,8 +262,9 @@ internal sealed class RequestAuthorizer : IDisposable
     }
 
     /// <summary>
-    /// Catches up, and then checks for administrative access. Membership changes bypass the state machine's check, and
-    /// a lagging or new node may not know that authentication is on.
+    /// Waits until this node has caught up with the leader, and then checks that the caller has administrative access.
+    /// Membership changes need this because the state machine does not authorize them, and a lagging or new node may
+    /// not know that authentication is on.
     /// </summary>
     public async Task ConfirmRuleAsync()
     {
@@ -270,7 +278,8 @@ internal sealed class RequestAuthorizer : IDisposable
     }
 
     /// <summary>
-    /// Waits until this node has caught up. It works under a CORRUPT alarm too, because root must log in to clear that.
+    /// Waits until this node has caught up with the leader. A CORRUPT alarm does not make it fail, because root must be
+    /// able to log in to clear that alarm.
     /// </summary>
     public async Task CatchUpAuthAsync()
     {
@@ -315,8 +324,8 @@ internal sealed class RequestAuthorizer : IDisposable
     }
 
     /// <summary>
-    /// Verifies a password without needing a quorum. After a mismatch it catches up, and retries if the password has
-    /// changed.
+    /// Verifies a password against this node's local state, which needs no quorum. If the password does not match, it
+    /// catches up with the leader, and checks again if the user's stored password has changed.
     /// </summary>
     private async Task<Principal?> VerifyPasswordAsync(string name, string password)
     {
@@ -348,10 +357,11 @@ internal sealed class RequestAuthorizer : IDisposable
     }
 
     /// <summary>
-    /// Falls back on the users and roles in this node's log. It first waits briefly for the current ones, unless there
-    /// is no leader and the log has authentication on.
+    /// Switches to the users and roles recorded in this node's log if the current ones are unknown. It first tries
+    /// briefly to catch up with the leader. That attempt is skipped if there is no leader and the log shows that
+    /// authentication is on.
     /// </summary>
-    /// <returns>False if neither the current nor the logged state is available.</returns>
+    /// <returns>False if neither the current users and roles nor those from the log are available.</returns>
     private async Task<bool> TryUseLoggedAuthAsync()
     {
         if (_gate.Status.Leader is not null || _gate.LoggedAuth is not { IsEnabled: true })
@@ -379,7 +389,7 @@ internal sealed class RequestAuthorizer : IDisposable
         }
         catch (ClusterCorruptException)
         {
-            // Hashes and backups are still served under the CORRUPT alarm.
+            // Ignore the CORRUPT alarm here, because hash and backup requests are still served while it is active.
         }
     }
 
@@ -396,8 +406,8 @@ internal sealed class RequestAuthorizer : IDisposable
     }
 
     /// <summary>
-    /// Catches up, so that a lagging node times out rather than wrongly denying access. Without a leader, it waits only
-    /// briefly.
+    /// Waits until this node has caught up with the leader, so that a request on a lagging node times out rather than
+    /// being wrongly denied. If there is no leader, it waits only briefly.
     /// </summary>
     private Task CatchUpWithLeaderAsync() =>
         _gate.Status.Leader is null ? _gate.TryCatchUpAsync(_deadline) : CatchUpAuthAsync();

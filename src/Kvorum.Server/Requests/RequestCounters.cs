@@ -3,7 +3,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Counts responses by route class and status. Both dimensions are fixed, so clients cannot make it grow.
+/// Counts responses by route class and HTTP status. The sets of classes and statuses are fixed, so clients cannot
+/// increase the number of counters.
 /// </summary>
 internal sealed class RequestCounters
 {
@@ -35,7 +36,10 @@ internal sealed class RequestCounters
         }
     }
 
-    /// <summary>Calls <paramref name="visit"/> for every pair of class and status seen so far.</summary>
+    /// <summary>
+    /// Calls <paramref name="visit"/> with the route class, HTTP status and count of each combination that has occurred
+    /// so far.
+    /// </summary>
     public void Visit(Action<string, int, long> visit)
     {
         for (var index = 0; index < _counts.Length; index++)

@@ -22,7 +22,8 @@ internal sealed record SlowRequest(
 internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout, ILogger logger, TimeProvider time)
 {
     /// <summary>
-    /// The rate limit for log lines. One stalled sync delays every request in flight, and their lines would be alike.
+    /// The rate limit for log lines. It is needed because one stalled disk sync delays every request in flight, which
+    /// would produce many nearly identical lines.
     /// </summary>
     public const int LinesPerSecondMax = 5;
 
@@ -34,8 +35,8 @@ internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout,
     private long _omitted;
 
     /// <summary>
-    /// The duration from which a request is slow: etcd's 300 ms, scaled up with election timeouts above 1 s, which
-    /// indicate long round trips.
+    /// The duration at which a request counts as slow. It is 300 ms, as in etcd. If the election timeout is above 1 s,
+    /// which suggests long round trips, the threshold is scaled up in proportion.
     /// </summary>
     public TimeSpan Threshold { get; } = TimeSpan.FromMilliseconds(300) * Math.Max(1, electionTimeout.TotalSeconds);
 
@@ -45,8 +46,8 @@ internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout,
 
     public void Add(SlowRequest request)
     {
-        // Skip failures while there is no leader. Every retry then fails slowly, and the self-check has already logged
-        // the missing leader.
+        // Do not log failed requests while there is no leader. Every retry would be logged as slow, and the node's
+        // periodic self-check has already logged that there is no leader.
         if ((!request.Succeeded && gate.Status.Leader is null) || !TryTakeLine(out var omitted))
         {
             return;

@@ -23,7 +23,10 @@ internal sealed record TenantUse(string User, long LeaseCount = 0, long SessionC
 
     public static long Of(PrefixUse use, string limit) => limit == QuotaLimits.Bytes ? use.Bytes : use.Keys;
 
-    /// <returns>The current usage; null for the work limit, which applies per request.</returns>
+    /// <returns>
+    /// The user's current usage for the named limit; null for <c>QuotaLimits.Work</c>, which limits each request
+    /// separately.
+    /// </returns>
     public double? Of(string limit) => limit switch
     {
         QuotaLimits.Leases => LeaseCount,

@@ -3,8 +3,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// Serves <c>GET /openapi.json</c>, which describes the client port's routes. It is written by hand and checked by a
-/// test.
+/// Serves <c>GET /openapi.json</c>, which describes the client port's routes. The document is not generated from the
+/// code, so a test checks it.
 /// </summary>
 internal static class OpenApiDocument
 {

@@ -13,13 +13,14 @@ namespace Kvorum.Server;
 internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
 {
     /// <summary>
-    /// The credentials at the time this check was created. They are no newer than those that the handshake uses, so no
-    /// reload is missed when comparing them with the current ones.
+    /// The TLS credentials at the time this object was created. They are later compared with the current credentials to
+    /// detect a reload. No reload is missed, because the handshake uses these credentials or newer ones.
     /// </summary>
     private readonly TlsCredentials _before = own.Current;
 
     /// <summary>
-    /// The accepted certificate and its issuers, as raw bytes because the handshake disposes its objects.
+    /// The accepted certificate and its issuers. They are kept as raw bytes, because the TLS handshake disposes the
+    /// certificate objects.
     /// </summary>
     private byte[][] _path = [];
 
@@ -29,8 +30,8 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     public string? Reason { get; private set; }
 
     /// <summary>
-    /// Whether the remote end is a member's client port, whose certificate need not match the names allowed for
-    /// clients.
+    /// Whether this is an outgoing connection to another member's client port. That member's certificate is not checked
+    /// against the list of names allowed for clients.
     /// </summary>
     public bool IsOfClientUrl { get; init; }
 
@@ -81,8 +82,8 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     }
 
     /// <summary>
-    /// Rebuilds the chain after its root has been removed from the CA file, because the CA may have been renewed with
-    /// the same key. Returns the reason for a failure, or null.
+    /// Validates the chain again after its root has been removed from the CA file. The chain may still be valid,
+    /// because the CA's certificate may have been renewed with the same key. Returns the reason for a failure, or null.
     /// </summary>
     private string? WhyNoAnchor(X509Certificate2[] path, TlsCredentials now)
     {
@@ -125,7 +126,8 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     }
 
     /// <summary>
-    /// Whether a name is in a comma-separated list. A value that contains ", " is one name, as in "Example, Inc.".
+    /// Whether a name is in the comma-separated list <c>allowed</c>. If the list contains a comma followed by a space,
+    /// as in "Example, Inc.", it is treated as a single name.
     /// </summary>
     private static bool IsAmong(string? name, string allowed) => name is [_, ..]
         && (name == allowed

@@ -4,5 +4,8 @@ namespace Kvorum.Server;
 /// A connection feature that identifies a caller in this process. Only the in-memory listener sets it, so a network
 /// caller cannot forge it.
 /// </summary>
-/// <param name="Closing">Ends in-process streams, which stay open longer than network streams during shutdown.</param>
+/// <param name="Closing">
+/// Cancelled to end the streams of in-process callers. During shutdown, they stay open longer than the streams of
+/// network callers.
+/// </param>
 internal sealed record InProcessCaller(CancellationToken Closing);

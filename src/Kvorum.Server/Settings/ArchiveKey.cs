@@ -41,8 +41,8 @@ internal sealed class ArchiveKey(byte[] secret)
 
     private static byte[] Parse(byte[] content)
     {
-        // Accept 32 raw bytes only if they are not valid UTF-8, which random bytes almost never are. 32 bytes of text
-        // are probably a password or half of a hexadecimal key.
+        // Treat a 32-byte file as a raw key only if it is not valid UTF-8. Random bytes are almost never valid UTF-8,
+        // so 32 bytes of text are probably a password or half of a hexadecimal key.
         if (content.Length == KeyBytes && !System.Text.Unicode.Utf8.IsValid(SavedText.ToUtf8(content).Span))
         {
             return content;

@@ -6,17 +6,18 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// --force-new-cluster: makes this node's data the initial state of a new cluster of one. The cluster gets a new id, so
-/// former members, whose logs may differ, can never connect to it.
+/// Implements --force-new-cluster, which makes this node's data the initial state of a new single-node cluster. The
+/// cluster gets a new id, so former members, whose logs may differ, can never connect to it.
 /// </summary>
 /// <remarks>
-/// Replacing member.json is the point of no return: after it no build opens the directory as the old member, and every
-/// start resumes the conversion, with or without the flag.
+/// The conversion cannot be undone once member.json is replaced. From then on, no version of Kvorum opens the directory
+/// as the old member, and every start resumes an unfinished conversion, with or without the flag.
 /// </remarks>
 internal static class ForcedCluster
 {
     /// <summary>
-    /// The marker file that exists from a conversion until the first start without --force-new-cluster.
+    /// The name of a marker file that is created when --force-new-cluster converts the directory, and deleted at the
+    /// first start without that flag.
     /// </summary>
     public const string DoneName = "force-new-cluster.done";
 

@@ -1,8 +1,8 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Finds the most severe kind of cycle in a dependency graph (G0, then G1c, G-single and G2), and reports the shortest
-/// cycle of that kind.
+/// Finds the most severe kind of cycle in a dependency graph, and reports the shortest cycle of that kind. The kinds
+/// are Adya's isolation anomalies, from most to least severe: G0, G1c, G-single and G2.
 /// </summary>
 internal sealed class CycleFinder(ListHistory history, DependencyGraph graph)
 {

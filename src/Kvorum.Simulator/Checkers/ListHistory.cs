@@ -77,7 +77,7 @@ internal sealed class ListHistory
                 var item = step.Argument ?? "";
                 if (!key.Appended.TryAdd(item, key.Appends.Count))
                 {
-                    key.IsLeftOut = true; // Only a unique item identifies its writer.
+                    key.IsLeftOut = true; // Skip this key: a duplicate item does not show which operation appended it.
                 }
 
                 if (key.Appends.Count > 0 && key.Appends[^1].Place == index)
@@ -95,7 +95,8 @@ internal sealed class ListHistory
     }
 
     /// <summary>
-    /// Records an operation's reads, each with the list version that it saw apart from its own appends.
+    /// Records an operation's reads. For each read, it records the version of the list that the read saw, not counting
+    /// the items that the same operation had appended.
     /// </summary>
     private void AddReads(int index)
     {

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// R1, election safety (paper §5.2): at most one leader in a term, ever. A node that led before a restart does not lead
-/// the same term again either.
+/// Checks invariant R1, election safety (paper §5.2): a term has at most one leader. A node that was leader before a
+/// restart must not become leader of the same term again either.
 /// </summary>
 internal sealed class LeaderPerTerm
 {

@@ -3,14 +3,18 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Generates compactions near the newest revision or exactly at a delete, sometimes repeated. It also generates
-/// historical reads on both sides of the compacted revision, alone and in transactions that write.
+/// Generates compactions, either near the newest revision or exactly at the revision of a delete, and sometimes repeats
+/// them. It also generates reads at revisions before and after the compacted one, both as separate requests and inside
+/// transactions that write.
 /// </summary>
 internal static class CompactionWorkload
 {
     private const int NumberFirst = 20_000_000;
 
-    /// <summary>The number of operation numbers reserved for each compaction and its related operations.</summary>
+    /// <summary>
+    /// How many operation ids are reserved for each compaction, together with the operations that are generated along
+    /// with it.
+    /// </summary>
     private const int NumbersPerTurn = 16;
 
     private const long CompactionsBegin = 700_000;

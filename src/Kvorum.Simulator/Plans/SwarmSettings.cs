@@ -88,8 +88,9 @@ internal static class SwarmSettings
     }
 
     /// <summary>
-    /// Adds stalls in applying entries to some runs with leases. Skips runs with little memory, where a stall would
-    /// fill the backlog and delay lease expiry beyond the deadline of invariant L1.
+    /// In some of the runs that use leases, makes nodes stall while applying entries. Runs with little memory are
+    /// skipped: there a stall would fill the backlog of unapplied entries, and leases would expire later than
+    /// <c>LeaseExpiryInvariant</c> (L1) allows.
     /// </summary>
     private static SimSettings SlowApplies(RandomSequence rng, SimSettings settings) =>
         settings.LeasesPerMinute == 0 || settings.Faults.Count == 0 || rng.Below(2) == 0
@@ -108,7 +109,8 @@ internal static class SwarmSettings
         };
 
     /// <summary>
-    /// Gives some runs a storage quota that history, or even live data, soon fills. Skips runs with old builds.
+    /// Gives some runs a storage quota so small that the key history, or even the current data, soon fills it. Runs
+    /// that include old builds get no quota.
     /// </summary>
     private static SimSettings Quota(RandomSequence rng, SimSettings settings) =>
         rng.Below(5) != 0 || settings.IsBeyondTolerance || settings.NewBuilds != SimSettings.NodeSlotsMax
@@ -172,8 +174,9 @@ internal static class SwarmSettings
         };
 
     /// <summary>
-    /// Gives some runs round trips of up to 300 ms between sites. Kvorum supports such distances with its default
-    /// timeouts and replication windows, so these runs raise any short timeout or tiny window that was drawn.
+    /// Places the nodes of some runs at distant sites, with round trips of up to 300 ms. Kvorum supports such latencies
+    /// with its default timeouts and replication windows, so in these runs any randomly chosen short timeout or tiny
+    /// window is raised.
     /// </summary>
     private static SimSettings Distance(RandomSequence rng, SimSettings settings) =>
         rng.Below(6) != 0 || settings.MemoryBytesMax != new SimSettings().MemoryBytesMax ? settings : settings with
@@ -189,7 +192,8 @@ internal static class SwarmSettings
         };
 
     /// <summary>
-    /// Adds disk faults. Half of the runs with kills roll and truncate the log often, so that kills hit those steps.
+    /// Adds disk faults. Half of the runs with <c>KillThenPowerLoss</c> faults also start new log segments and truncate
+    /// the log often, so that processes are killed during those operations.
     /// </summary>
     private static SimSettings Disks(RandomSequence rng, SimSettings settings)
     {
@@ -220,9 +224,9 @@ internal static class SwarmSettings
         : settings with { Watchers = rng.Pick([0, 0, 0, 1, 4]) };
 
     /// <summary>
-    /// Lets sessions expire in some runs. If a duplicate of a session's first command arrived after the expiry, it
-    /// could legitimately take effect again. Runs with late duplicates or pauses are therefore skipped, and the idle
-    /// limit exceeds all delays and timeouts combined.
+    /// Lets client sessions expire in some runs. If a duplicate of a session's first command arrived after the session
+    /// expired, it could legitimately take effect again. To rule that out, runs with delayed duplicates or paused nodes
+    /// are skipped, and the sessions' idle timeout exceeds all delays and timeouts combined.
     /// </summary>
     private static SimSettings Sessions(RandomSequence rng, SimSettings settings)
     {
@@ -233,8 +237,8 @@ internal static class SwarmSettings
 
     private static SimSettings Cluster(RandomSequence rng)
     {
-        // Use the default heartbeat interval and election timeout (100 ms and 1 s), or very different ones. Most ticks
-        // are longer than the default, because more ticks only slow the simulation down.
+        // Use either the default heartbeat interval and election timeout (100 ms and 1 s), or very different ones. Most
+        // choices use a longer tick than the default, because frequent ticks only slow the simulation down.
         var (tick, heartbeat, election) = rng.Pick<(int Tick, int Heartbeat, int Election)>(
         [
             (10_000, 10, 100), (20_000, 5, 50), (10_000, 3, 27), (25_000, 4, 21), (50_000, 2, 20), (50_000, 2, 40),
@@ -307,7 +311,7 @@ internal static class SwarmSettings
     {
         if (settings.IsBeyondTolerance)
         {
-            return settings; // A run that loses more data than the cluster tolerates tests only that loss.
+            return settings; // Skip runs that lose more data than the cluster tolerates; they test only that data loss.
         }
 
         settings = settings with { Learners = rng.Pick([0, 0, 0, 1, 2, 3]) };

@@ -2,12 +2,14 @@ using Kvorum.Kv;
 
 namespace Kvorum.Simulator;
 
-/// <summary>V6: in a healed cluster, leadership settles on a voter of the highest leader priority.</summary>
+/// <summary>
+/// Checks invariant V6: after all faults have ended, leadership settles on a voter with the highest leader priority.
+/// </summary>
 internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimRoster roster, long begunAt)
 {
     /// <summary>
-    /// The maximum number of elections while leadership settles: one for each move to a higher priority, plus transfers
-    /// to a member with lower latency before and after those moves.
+    /// The maximum number of elections allowed until leadership settles. It allows one election for each transfer to a
+    /// member of higher leader priority, plus transfers to a member with lower latency before and after those.
     /// </summary>
     private const int ElectionsMax = 5;
 
@@ -17,8 +19,9 @@ internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimR
     private int _elections;
 
     /// <summary>
-    /// The virtual time by which leadership must have settled. It is generous because a member that has flapped is
-    /// passed over for up to 600 election timeouts, measured on a clock that may run slow.
+    /// The virtual time by which leadership must have settled. It is generous, because a member that has been unstable
+    /// is not chosen as the target of a leadership transfer for up to 600 election timeouts, and the clock that
+    /// measures them may run slow.
     /// </summary>
     public long Deadline => begunAt + (2_000 * _timeout);
 
@@ -28,7 +31,9 @@ internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimR
     private SimNode? Leader => Voters.Where(node => node.Process?.Raft?.Role is Raft.Role.Leader)
         .MaxBy(node => node.Process?.Raft?.Term.Value);
 
-    /// <summary>Counts leader changes. Returns true once leadership has settled or there have been too many.</summary>
+    /// <summary>
+    /// Counts leader changes. Returns true once leadership has settled, or the leader has changed too often.
+    /// </summary>
     public bool Follow(long now)
     {
         if (Leader?.Process?.Raft?.Term.Value is { } term && term != _term)

@@ -19,8 +19,8 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
         {
             var node = nodes[fault.Nodes[i] - 1];
 
-            // Mark the node as damaged now even if its own data is destroyed later, because it already reacts to the
-            // other nodes' loss.
+            // Mark the node as damaged immediately, even if its data is destroyed only later. Its behaviour is affected
+            // as soon as the other nodes lose their data.
             node.IsDamaged = true;
             if (step == 0)
             {
@@ -52,7 +52,8 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
         node.Crash(CrashKeeps.Everything);
         foreach (var observer in observers)
         {
-            // Notify the observers only now, because the node has been acknowledging writes up to this point.
+            // Tell the observers about the loss only now, not when the fault began, because the node has kept
+            // acknowledging writes until this point.
             observer.Lost(node.NodeSlot, fault);
         }
 
@@ -71,8 +72,8 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
     }
 
     /// <summary>
-    /// Flips bits in log and snapshot files. It spares the newest complete log write, because damage there looks like a
-    /// torn write and is undetectable if every copy has it (docs/formats.md).
+    /// Flips bits in log and snapshot files. It leaves the newest complete log write intact, because damage there looks
+    /// like a torn write, and cannot be detected if it occurs on every replica (docs/formats.md).
     /// </summary>
     private void FlipBits(SimDisk disk, long flips, RandomSequence rng)
     {

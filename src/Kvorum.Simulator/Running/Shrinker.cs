@@ -1,11 +1,12 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Reduces a failing plan to few faults, operations and non-default settings that still violate the same invariant.
+/// Reduces a failing plan to as few faults, operations and non-default settings as possible, such that it still
+/// violates the same invariant.
 /// </summary>
 /// <remarks>
-/// Random draws are keyed by entity, so removing one item leaves the rest of a run nearly unchanged. The reduced plan
-/// may reach the violation in a different way.
+/// Each simulated entity has its own stream of random numbers, so removing one item from the plan leaves the rest of a
+/// run nearly unchanged. The reduced plan may reach the violation in a different way.
 /// </remarks>
 /// <param name="run">Runs a plan up to a moment of virtual time, on any thread.</param>
 /// <param name="isOver">Checked between runs; true ends the search with the smallest plan so far.</param>
@@ -15,7 +16,8 @@ public sealed class Shrinker(
     Func<SimPlan, long, SimResult> run, Func<bool> isOver, int runsMax = 20_000, int workers = 1)
 {
     /// <summary>
-    /// The target size for a readable plan. Above it, the shrinker also tries its more expensive strategies.
+    /// The number of faults or operations up to which a plan is considered small enough to read. For a larger plan, the
+    /// shrinker also tries its more expensive strategies.
     /// </summary>
     public const int FaultsGoal = 10;
 
@@ -149,7 +151,8 @@ public sealed class Shrinker(
     }
 
     /// <summary>
-    /// Tries to remove all operations or faults, then halves, quarters and eighths, with other seeds if necessary.
+    /// Tries to remove large parts of the plan's operations and faults: first all of them, then each half, quarter and
+    /// eighth. If the failure disappears, it also tries other seeds.
     /// </summary>
     private void CutRoughly()
     {
@@ -237,8 +240,8 @@ public sealed class Shrinker(
             var taken = _search.First(candidates);
             isSmaller |= taken >= 0;
 
-            // Continue after the chunks that had to stay. If a chunk was removed, later items have moved into its
-            // position.
+            // Skip the chunks that could not be removed. Do not skip past a removed chunk, because later items have
+            // moved into its position.
             from += (taken < 0 ? candidates.Count : taken) * chunk;
         }
 
@@ -261,7 +264,8 @@ public sealed class Shrinker(
     }
 
     /// <summary>
-    /// Tries fewer nodes and clients and smaller log limits, which makes operations that only fill the log unnecessary.
+    /// Tries the plan with fewer nodes, fewer clients and smaller log size limits. With smaller limits, operations that
+    /// serve only to fill the log can be removed.
     /// </summary>
     private void Tighten()
     {
@@ -299,7 +303,9 @@ public sealed class Shrinker(
         }
     }
 
-    /// <summary>Halves the safety phase for as long as the plan still fails.</summary>
+    /// <summary>
+    /// Repeatedly halves the safety phase (the part of a run that injects faults), as long as the plan still fails.
+    /// </summary>
     private void ShortenSafetyPhase()
     {
         var setting = SettingsTable.SafetyPhase;

@@ -32,7 +32,7 @@ internal sealed class SimRoster(SimSettings settings) : WorldObserver
     public IEnumerable<string> AddressesOf(SimNode node) =>
         Undecided().Prepend(Committed).Select(known => known.Find(new NodeId((ulong)node.NodeSlot))?.PeerUrl ?? "");
 
-    /// <summary>Memberships of members' logs that are newer than the committed one.</summary>
+    /// <summary>Returns the memberships in the members' logs that are newer than the committed membership.</summary>
     public IReadOnlyList<Membership> Undecided()
     {
         var found = new List<Membership>();

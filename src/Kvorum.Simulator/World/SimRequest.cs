@@ -12,7 +12,7 @@ namespace Kvorum.Simulator;
 internal readonly record struct SimResponse(
     AttemptOutcome Outcome, CommandResult? Command, RangeResult? Range, LeaseView? Lease = null);
 
-/// <summary>A client request in flight at a process. It stands in for the server's API layer.</summary>
+/// <summary>A client request that a simulated process is handling. It stands in for the server's API layer.</summary>
 internal sealed class SimRequest(SimProcess process, Action<SimResponse> response)
 {
     private Task<CommandResult>? _command;
@@ -21,16 +21,19 @@ internal sealed class SimRequest(SimProcess process, Action<SimResponse> respons
     private long _leaseWanted;
 
     /// <summary>Passes the request to the node, and responds immediately if it completes synchronously.</summary>
-    /// <param name="lease">The lease to look up, or 0. With a lease, the query serves only as a read barrier.</param>
+    /// <param name="lease">
+    /// The id of the lease to look up, or 0 for none. For a lease lookup, <c>query</c> is run first only to make the
+    /// node catch up, and its result is discarded.
+    /// </param>
     public void Begin(Command? command, RangeQuery? query, long lease, bool isLocal, TimeSpan limit)
     {
         _leaseWanted = lease;
         if ((Put.HasTtl(command) && process.Kvorum.Status.ClusterVersion < ClusterVersion.Unattended)
             || (isLocal && command is null && process.Kvorum.IsOutdated))
         {
-            // Refuse a request that the node would hold back: a put with a TTL until the cluster version is raised, or
-            // a local read until the node has regained its state from before a restart. The node waits for both on real
-            // threads, which the simulator cannot control.
+            // Refuse the requests that the node would delay. A put with a TTL waits until the cluster version is
+            // raised, and a local read waits until a restarted node has caught up with its earlier state. Both waits
+            // use real threads, which the simulator cannot control.
             response(new SimResponse(AttemptOutcome.NoEffect, null, null));
             return;
         }
@@ -77,8 +80,9 @@ internal sealed class SimRequest(SimProcess process, Action<SimResponse> respons
         {
             if (_leaseWanted != 0 && _lease is null)
             {
-                // The read barrier has passed, so look up the lease. The node's own lease query takes the same two
-                // steps, but cannot be used here because it would continue on another thread.
+                // The read has completed, so the node has caught up; now look up the lease. The node's own lease query
+                // also reads first and then looks up the lease, but it cannot be used here because it would continue on
+                // another thread.
                 _lease = process.Kvorum.AskApplierAsync(
                     machine => machine.FindLease(_leaseWanted, withKeys: true), CancellationToken.None);
                 return TryRespond();

@@ -17,11 +17,12 @@ internal static class Crc32C
     private static readonly uint[] ZeroLane =
         [.. Enumerable.Range(0, 1_024).Select(i => Continue((uint)(i % 256) << (i / 256 * 8), new byte[LaneBytes]))];
 
-    /// <summary>The checksum of <paramref name="bytes"/> alone.</summary>
+    /// <summary>Returns the standard CRC32C checksum of <paramref name="bytes"/>.</summary>
     public static uint Of(ReadOnlySpan<byte> bytes) => ~Continue(uint.MaxValue, bytes);
 
     /// <summary>
-    /// The checksum of <paramref name="bytes"/> with the register starting from <paramref name="start"/>.
+    /// Returns the checksum of <paramref name="bytes"/>, using <paramref name="start"/> as the initial value of the CRC
+    /// register.
     /// </summary>
     public static uint Of(uint start, ReadOnlySpan<byte> bytes) => ~Continue(start, bytes);
 
@@ -85,7 +86,8 @@ internal static class Crc32C
         BitOperations.Crc32C(register, BitConverter.IsLittleEndian ? word : BinaryPrimitives.ReverseEndianness(word));
 
     /// <summary>
-    /// Advances the register over one lane of zeros. A CRC is linear, so each byte is looked up separately.
+    /// Advances the CRC register over <c>LaneBytes</c> zero bytes. A CRC is linear, so each of the register's four
+    /// bytes is looked up separately, and the results are combined with XOR.
     /// </summary>
     private static uint AddZeroLane(uint register) => ZeroLane[(byte)register] ^ ZeroLane[256 + (byte)(register >> 8)]
         ^ ZeroLane[512 + (byte)(register >> 16)] ^ ZeroLane[768 + (register >> 24)];

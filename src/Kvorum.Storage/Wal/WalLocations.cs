@@ -5,7 +5,8 @@ using Kvorum.Raft;
 namespace Kvorum.Storage;
 
 /// <summary>
-/// A byte range of a segment that holds consecutive entries of one group. The count excludes overwritten entries.
+/// A byte range of a segment that holds consecutive entries of one Raft group. <c>Count</c> excludes any entries in the
+/// range that a later record has overwritten.
 /// </summary>
 internal readonly record struct WalLocation(
     LogIndex First, int Count, WalSegment Segment, uint Offset, int PaddedLength)

@@ -2,11 +2,11 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>Replays verified records in order, to reconstruct each group's log.</summary>
+/// <summary>Replays verified records in order, to reconstruct each Raft group's log.</summary>
 /// <remarks>
-/// In a truncated log, the oldest records may depend on deleted segments. So checks are relaxed until the checkpoint
-/// that allowed the deletion. At that point every group's log must be complete, and each later record must be
-/// consistent with it.
+/// If old segments have been deleted, the oldest remaining records may depend on records that are gone. Consistency
+/// checks are therefore relaxed until the replay reaches the checkpoint record that allowed the deletion. At that point
+/// every group's log must be complete, and each later record must be consistent with that log.
 /// </remarks>
 internal sealed class WalReplay(SortedList<uint, WalGroup> groups, WalIndex index, ulong firstSegment)
 {

@@ -23,7 +23,8 @@ internal sealed class WalScan(WalSegment segment, WalSegmentHeader header, WalWi
     public bool IsSealed { get; set; }
 
     /// <summary>
-    /// The log's first segment according to this segment's last checkpoint; 0 if it has no checkpoint.
+    /// The sequence number of the log's first segment, as recorded in this segment's last checkpoint record; 0 if this
+    /// segment has no checkpoint.
     /// </summary>
     public ulong FirstSegment { get; set; }
 

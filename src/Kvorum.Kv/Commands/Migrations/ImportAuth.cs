@@ -1,10 +1,12 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Replaces all users and roles, and whether authentication is on, with those of the store being migrated from. It
-/// revokes all tokens.
+/// Replaces all users and roles with those of the migration's source, and enables or disables authentication to match
+/// the source. It revokes all tokens.
 /// </summary>
-/// <param name="Auth">The source's users and roles. Its tokens and member secret are not encoded.</param>
+/// <param name="Auth">
+/// The source's users and roles. Its tokens and member secret are left out of the encoded command.
+/// </param>
 public sealed record ImportAuth(AuthState Auth) : MigrationCommand
 {
     public override CommandKind Kind => CommandKind.ImportAuth;

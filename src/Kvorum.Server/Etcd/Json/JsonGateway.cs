@@ -261,7 +261,9 @@ internal sealed class JsonGateway
         await response.BodyWriter.WriteAsync(text.WrittenMemory, http.RequestAborted).ConfigureAwait(false);
     }
 
-    /// <summary>Writes an error with the fields of both the old and the new gateway format.</summary>
+    /// <summary>
+    /// Writes an error as JSON. It includes the fields used by both older and newer versions of etcd's JSON gateway.
+    /// </summary>
     internal static void WriteError(Utf8JsonWriter json, GrpcStatusCode code, string detail, bool isStream)
     {
         var status = StatusOf(code);

@@ -62,9 +62,9 @@ internal sealed class SnapshotFile : IDisposable
     public bool OmitsHistory { get; private init; }
 
     /// <summary>
-    /// How many bytes a backup may grow by expanding list values, which the store keeps as deltas but etcd's format
-    /// stores in full for every version. It is half the free storage quota, so that a similar node can restore the
-    /// backup.
+    /// Returns how many extra bytes a backup may use for list values. The store keeps these as deltas, but etcd's
+    /// format stores every version in full. The limit is half of the node's free storage quota, so that a similar node
+    /// can restore the backup.
     /// </summary>
     public static long ExpansionBytesFor(NodeStatus node) =>
         Math.Clamp((node.EngineBytesMax - node.DataBytes) / 2, ExpansionBytesMin, ExpansionBytesMax);
@@ -72,7 +72,9 @@ internal sealed class SnapshotFile : IDisposable
     /// <summary>
     /// Sorts the rows of a captured state into the scratch file, and disposes the capture. Blocks on disk writes.
     /// </summary>
-    /// <param name="members">The voters and learners. Only those with an address are stored with their name.</param>
+    /// <param name="members">
+    /// The voters and learners. A member's name is stored only if the member has an address.
+    /// </param>
     /// <param name="scratch">Owned by the result; disposed on failure.</param>
     public static SnapshotFile Create(
         NodeCapture capture, IReadOnlyList<MemberStatus> members, ScratchFile scratch, CancellationToken cancel,

@@ -14,7 +14,10 @@ internal readonly record struct BucketRow(ReadOnlyMemory<byte> Key, ReadOnlyMemo
 /// <summary>Merges the runs of a <see cref="RowSorter"/> into revision order. It can be read more than once.</summary>
 internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs)
 {
-    /// <summary>The total read-ahead of all runs. It is exceeded only to give each run its minimum.</summary>
+    /// <summary>
+    /// The total size of the read buffers of all sorted runs. It is exceeded only if that is necessary to give each run
+    /// a buffer of <c>ReadAheadBytesPerRunMin</c>.
+    /// </summary>
     private const int ReadAheadBytesMax = 8 << 20;
 
     private const int ReadAheadBytesPerRunMin = 4 << 10;
