@@ -11,12 +11,15 @@ public sealed class KvorumClientSettings
     /// <summary>The connection string, in the format of <see cref="KvorumClientOptions.Parse(string)"/>.</summary>
     public string? ConnectionString { get; set; }
 
-    /// <summary>Omits the health check, which is named <c>Kvorum</c>, or <c>Kvorum_NAME</c> if keyed.</summary>
+    /// <summary>
+    /// Whether to skip registering the health check. The check is named <c>Kvorum</c>, or <c>Kvorum_NAME</c> for a
+    /// client that is registered as a keyed service.
+    /// </summary>
     public bool DisableHealthChecks { get; set; }
 
-    /// <summary>Does not subscribe OpenTelemetry to the activity sources <c>Kvorum.*</c>.</summary>
+    /// <summary>Whether to skip subscribing OpenTelemetry to the activity sources <c>Kvorum.*</c>.</summary>
     public bool DisableTracing { get; set; }
 
-    /// <summary>Does not subscribe OpenTelemetry to the meter <c>Kvorum.Client</c>.</summary>
+    /// <summary>Whether to skip subscribing OpenTelemetry to the meter <c>Kvorum.Client</c>.</summary>
     public bool DisableMetrics { get; set; }
 }

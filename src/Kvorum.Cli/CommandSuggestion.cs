@@ -14,7 +14,8 @@ internal static class CommandSuggestion
         ["kv", "key", "endpoint", "cluster", "compose", "operator", "raft", "etcdctl"];
 
     /// <summary>
-    /// Sets of subcommand names with the same meaning. The first one that a command has is suggested.
+    /// Groups of subcommand names with the same meaning. If the user types a name that the command does not have, the
+    /// first name in its group that the command does have is suggested.
     /// </summary>
     private static readonly string[][] Synonyms =
     [

@@ -8,8 +8,8 @@ namespace Kvorum.Client;
 internal sealed class CacheBreaker(KvorumClient client, Bytes probeKey)
 {
     /// <summary>
-    /// How long a call waits for the background read before it fails fast. This lets a call succeed that is made just
-    /// after the outage has ended.
+    /// During an outage, how long a call waits for the background read to find the cluster available again, before the
+    /// call fails. The wait lets a call succeed if the outage has only just ended.
     /// </summary>
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
 
@@ -75,7 +75,8 @@ internal sealed class CacheBreaker(KvorumClient client, Bytes probeKey)
         }
         catch (Exception e) when (e is KvorumClientException or ObjectDisposedException)
         {
-            return e is not KvorumUnavailableException; // Any other error ends the outage, and later calls report it.
+            // Only unavailability counts as an outage. Any other error is left for later cache calls to report.
+            return e is not KvorumUnavailableException;
         }
     }
 

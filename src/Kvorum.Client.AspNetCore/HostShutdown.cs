@@ -5,8 +5,9 @@ using Microsoft.Extensions.Hosting;
 namespace Kvorum.Client;
 
 /// <summary>
-/// If the host's shutdown times out, makes its clients leave their locks to expire instead of releasing them. The
-/// service container disposes the clients next, while work may still be running under those locks.
+/// If the host's shutdown times out, tells the host's Kvorum clients to let their locks expire instead of releasing
+/// them. Otherwise the service container would release the locks by disposing the clients, while work that relies on
+/// those locks may still be running.
 /// </summary>
 internal sealed class HostShutdown : IHostedLifecycleService
 {

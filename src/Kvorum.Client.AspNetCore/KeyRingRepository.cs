@@ -6,8 +6,8 @@ namespace Kvorum.Client;
 
 /// <summary>Stores Data Protection's keys and revocations, each as XML at <c>NAME/GUID</c>.</summary>
 /// <remarks>
-/// The methods block, because Data Protection's interface is synchronous. It caches the key ring, and retries after a
-/// failure.
+/// The methods block, because Data Protection's repository interface is synchronous. Data Protection itself caches the
+/// key ring, and retries after a failure.
 /// </remarks>
 internal sealed class KeyRingRepository(KvorumClient client, string name)
 #if NET9_0_OR_GREATER
@@ -51,8 +51,8 @@ internal sealed class KeyRingRepository(KvorumClient client, string name)
 #endif
 
     /// <summary>
-    /// Parses a stored element, and throws if it is invalid. It must not be skipped, because it may be a revocation,
-    /// and the revoked key would become valid again.
+    /// Parses a stored XML element, and throws if it is invalid. An invalid element must not be skipped: it may be the
+    /// revocation of a key, and that key would then become valid again.
     /// </summary>
     private static StoredElement Parse(KeyValue item)
     {
@@ -68,7 +68,8 @@ internal sealed class KeyRingRepository(KvorumClient client, string name)
     }
 
     /// <summary>
-    /// Reads all elements. Keys with a further slash are skipped, because they belong to another key ring.
+    /// Reads all XML elements of the key ring. It skips keys that have another slash after the prefix, because they
+    /// belong to a different key ring.
     /// </summary>
     private List<StoredElement> Read() => Task.Run(async () =>
     {

@@ -3,14 +3,15 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Client;
 
 /// <summary>
-/// The logger of a configuration source, which loads before the application has loggers. Until then, it prints errors
-/// and the source's own warnings to stderr, and buffers the first few to replay them to the application's loggers.
-/// Thread-safe.
+/// The logger for a configuration source, which is loaded before the application's loggers exist. Until they exist, it
+/// prints errors and the configuration source's own warnings to stderr. It also buffers the first few of these
+/// messages, and passes them to the application's loggers later. Thread-safe.
 /// </summary>
 internal sealed class StartupLog : ILoggerFactory, ILogger
 {
     /// <summary>
-    /// The first event id of this package. Lower ids belong to the client, which warns of every failed attempt.
+    /// The lowest log event id that this package uses. Lower ids belong to the Kvorum client, whose warnings are not
+    /// printed here because it logs one for every failed attempt.
     /// </summary>
     private const int OwnEventIdMin = 4180;
 

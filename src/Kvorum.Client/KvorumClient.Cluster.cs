@@ -95,8 +95,8 @@ public sealed partial class KvorumClient
             string? token = null;
             try
             {
-                // Try Basic credentials first, because a login needs a quorum and a snapshot must work without one.
-                // Only etcd requires a token.
+                // Try HTTP Basic credentials first, because logging in for a token needs a quorum, and a snapshot must
+                // be possible without a quorum. Only an etcd server insists on a token.
                 token = renewals == 0 && _invoker.Login.Basic is { } basic
                     ? basic
                     : await _invoker.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);

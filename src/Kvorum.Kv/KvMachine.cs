@@ -79,8 +79,8 @@ public sealed class KvMachine
     public int ClusterVersion => _kv.ClusterVersion;
 
     /// <summary>
-    /// The users, roles and tokens as of the last entry applied, so they are never older than the rows in an engine
-    /// view. Thread-safe.
+    /// The users, roles and tokens as of the last applied entry, even if it is not published yet. This state is
+    /// therefore never older than the rows that a reader sees. Thread-safe.
     /// </summary>
     public AuthState Auth => _kv.Auth.State;
 
@@ -120,26 +120,30 @@ public sealed class KvMachine
     public long BytesUsed => _engine.DataBytes + LeaseBytes;
 
     /// <summary>
-    /// The memory limit for the rows of one command's result. If null, keys and values are limited to
-    /// <see cref="RangeQuery.AnswerBytesMax"/>. Replicas may use different limits without diverging: a result becomes
-    /// replicated state only when a session records it, and one that reaches <see cref="ResultBytesMin"/> is too large
-    /// for that.
+    /// The memory limit for the rows of one command's result. If null, the keys and values are limited to
+    /// <see cref="RangeQuery.AnswerBytesMax"/>.
     /// </summary>
+    /// <remarks>
+    /// Replicas may use different limits without their states diverging. A result becomes part of the replicated state
+    /// only if it is recorded in a client session, and a result that reaches even the lowest limit,
+    /// <see cref="ResultBytesMin"/>, is too large to be recorded.
+    /// </remarks>
     public long? ResultBytesMax { get; set; }
 
     /// <summary>The memory used by the rows of the last entry's result.</summary>
     public long LastResultBytes => _kv.Budget.MemoryBytesUsed;
 
     /// <summary>
-    /// Whether the last entry's result must be withheld from the client. This happens when a retry finds a recorded
-    /// result that may belong to a deleted user of the same name. Replicas can disagree on this, so it affects neither
-    /// the result nor the state hash.
+    /// Whether the result of the last applied entry must not be sent to the client. This is the case if the entry is a
+    /// retry, and the result recorded for it may belong to a deleted user of the same name. This value may differ
+    /// between replicas, so it affects neither the result nor the state hash.
     /// </summary>
     public bool IsLastResultWithheld { get; private set; }
 
     /// <summary>
-    /// Whether the last entry is a client's compaction that failed only because an automatic compaction to free space
-    /// had already covered its revision. The client then gets a success response. Replicas can disagree on this.
+    /// Whether the last applied entry is a client's compaction that failed only because the store had already been
+    /// compacted that far automatically, to free space. The node reports such a compaction to the client as successful.
+    /// This value may differ between replicas.
     /// </summary>
     public bool IsLastCompactionAnticipated => _kv.Trims.IsAnticipated;
 
@@ -198,10 +202,10 @@ public sealed class KvMachine
     public Holder? FindHolder(string user) => _holders.Find(user);
 
     /// <summary>
-    /// Checks whether a quota would refuse a put or lease grant if it were the next entry, so that the node can keep a
-    /// command that is bound to fail out of the log. Returns the refusal, or null if there is none or the command is of
-    /// another kind. Call it on the applying thread, between entries.
+    /// Predicts whether a put or lease grant would exceed a quota if it were applied next. The node uses this to reject
+    /// such a command without writing it to the log. Call it on the applying thread, between entries.
     /// </summary>
+    /// <returns>The failed result; null if no quota would be exceeded or the command is of another kind.</returns>
     /// <param name="user">The already authorized sender; null if it is trusted or authentication is off.</param>
     public CommandResult? PreviewQuotas(Command command, AuthUser? user)
     {
@@ -415,7 +419,8 @@ public sealed class KvMachine
         {
             if (envelope.Session is { } refused)
             {
-                // The lookup also marks an existing session as used, so it runs at every cluster version.
+                // Do the lookup even at cluster versions that do not open a session here, because it also marks an
+                // existing session as recently used.
                 var lookup = _kv.FindResponse(refused, 0, index, out _);
                 if (lookup is SessionLookup.Run && opensForRefused)
                 {
@@ -436,15 +441,17 @@ public sealed class KvMachine
         {
             if (user is not null && envelope.IsBlindPut && result != new CommandResult(result.Status, result.Revision))
             {
-                // A put without ReturnPrevious yields only a status and a revision. So this result belongs to another
-                // command, whose fingerprint the sender has forged.
+                // The result of a put without ReturnPrevious has only a status and a revision. This recorded result has
+                // more, so it belongs to a different command, and the sender has forged that command's fingerprint. Do
+                // not reveal the result.
                 return new CommandResult(CommandStatus.SequenceReused, _kv.Revision);
             }
 
             IsLastResultWithheld =
                 user is not null && result.Revision != 0 && MayBeOfFormerUser(stamp, user, result, envelope, input);
 
-            // Revision 0 marks a refusal by the session table instead of a recorded result. Add the current revision.
+            // A result with revision 0 is a refusal by the session table, not a recorded result. Fill in the current
+            // revision.
             return result.Revision == 0 ? result with { Revision = _kv.Revision } : result;
         }
 
@@ -468,11 +475,14 @@ public sealed class KvMachine
     }
 
     /// <summary>
-    /// Whether a recorded result may belong to a deleted user who had the sender's name. The command's fingerprint
-    /// cannot show this, because it covers only the name, and replicating more would need a new cluster version. If
-    /// this replica applied the user's creation or the original command, it compares their auth revisions. Otherwise it
-    /// returns true if the result holds stored data and the sender is not permitted to run the command.
+    /// Returns whether the result recorded for a retried command may belong to a deleted user with the sender's name.
     /// </summary>
+    /// <remarks>
+    /// The command's fingerprint cannot tell the two users apart: it includes only the user name, and replicating more
+    /// would need a new cluster version. If this replica applied the user's creation or the original command, the
+    /// method checks whether the result was recorded at an earlier auth revision than the user was created. Otherwise
+    /// it returns true if the result contains stored data and the sender is not permitted to run the command.
+    /// </remarks>
     private bool MayBeOfFormerUser(
         SessionStamp stamp, AuthUser user, in CommandResult result, in CommandEnvelope envelope, ByteReader body)
     {
@@ -496,15 +506,16 @@ public sealed class KvMachine
         Invariant.Holds(command is not null && input.IsComplete, "A command in the log is known and well formed.");
         if (envelope.Session is not null && command is Txn { SortsByOmittedValues: true })
         {
-            // Use the fixed limit. Such a result may be small enough for the session to record even when it is
-            // truncated, so all replicas must truncate it identically.
+            // Use the response size limit that is the same on every replica. This transaction sorts by values that it
+            // does not return, so even a truncated result may be small enough to be recorded in the client's session.
+            // All replicas must then record the same result.
             _kv.Budget = ResponseBudget.Fixed;
         }
 
         if (command is AuthChange or ImportAuth)
         {
-            // Publish first: a new permission takes effect at once, and must not expose rows that earlier entries have
-            // deleted.
+            // Make the changes of earlier entries visible to readers first. A new permission takes effect at once, and
+            // must not let a user read rows that those entries have deleted.
             Publish();
         }
 

@@ -16,8 +16,9 @@ internal sealed partial class KvTransaction(
     private readonly ListBuffer _list = new();
 
     /// <summary>
-    /// The leases that a put with a TTL created for one key, and from which that key was detached. They are revoked
-    /// only after the command, because a later operation of the same transaction may still use one.
+    /// The ids of single-key leases (created by a put with a TTL) whose key has been detached from them. They are
+    /// revoked only when the command ends, because a later operation of the same transaction may still use such a
+    /// lease.
     /// </summary>
     private readonly Queue<long> _detachedLeases = new();
 
@@ -64,7 +65,10 @@ internal sealed partial class KvTransaction(
         set => Volatile.Write(ref field, value);
     } = Kv.ClusterVersion.Initial;
 
-    /// <summary>The migration into this store; null if there has never been one. Thread-safe.</summary>
+    /// <summary>
+    /// The state of the import of another store's data into this store; null if there has never been an import.
+    /// Thread-safe.
+    /// </summary>
     public Migration? Migration
     {
         get => Volatile.Read(ref field);
@@ -84,8 +88,8 @@ internal sealed partial class KvTransaction(
     public Action<LeaseChange>? LeaseChanged { get; set; }
 
     /// <summary>
-    /// The range counts that each creation or deletion of a key must update; null unless the running transaction needs
-    /// them.
+    /// The number of keys in each range that the running transaction counts. Every creation or deletion of a key must
+    /// update these counts. Null if the transaction does not need them.
     /// </summary>
     public RangeCounts? Counts { get; set; }
 
@@ -134,7 +138,8 @@ internal sealed partial class KvTransaction(
     }
 
     /// <param name="previous">
-    /// The key's latest row, or an empty list with version 0 for a new key. The key keeps its lease.
+    /// The key's latest version; for a new key, an empty list with version 0. The key stays attached to this row's
+    /// lease.
     /// </param>
     public void Append(ReadOnlySpan<byte> key, in Row previous, ListDelta delta)
     {
@@ -239,7 +244,9 @@ internal sealed partial class KvTransaction(
         AddToHash(revision, CommandKind.ImportRows);
     }
 
-    /// <summary>Imports a row from another store. Its revision is the current one or later.</summary>
+    /// <summary>
+    /// Imports a row from another store. The row's revision must be this store's current revision or a later one.
+    /// </summary>
     /// <returns>False, with nothing changed, if the row needs a new lease and the lease table is full.</returns>
     public bool TryImport(in Row row)
     {
@@ -267,7 +274,10 @@ internal sealed partial class KvTransaction(
             Count(row.Key, exists ? previous.ValueLength : null, row.ValueLength);
             Put(row.Key, row.Value, header.Lease, isUpdate: true, before);
         }
-        else if (exists) // The source may have compacted away the row that this tombstone deleted.
+
+        // The key may not exist here, because the source store may have compacted away the version that this tombstone
+        // deleted.
+        else if (exists)
         {
             DeleteExisting(row.Key);
         }

@@ -26,11 +26,14 @@ public sealed partial class RaftNode
     private bool _hasRemovalNotice;
 
     /// <summary>
-    /// The last term in which this process was leader. It can detect duplicate forwarded requests only for that term.
+    /// The last term in which this process was leader. The node can recognize a duplicate of a forwarded request only
+    /// if the request is from that term.
     /// </summary>
     private Term? _lastLedTerm;
 
-    /// <summary>The membership in force: the newest of the log, committed or not (thesis §4.1).</summary>
+    /// <summary>
+    /// The membership in effect: the latest one in the log, whether or not it is committed (Raft thesis §4.1).
+    /// </summary>
     public Membership Membership => _membership;
 
     /// <summary>The newest membership known to be committed.</summary>
@@ -122,9 +125,10 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether this node can be sure that it has not executed the request before. It is sure only if this process was
-    /// leader of the request's term and the reply cannot have been evicted from the cache. Otherwise no reply is sent,
-    /// and the sender eventually reports an unknown outcome.
+    /// Whether this node is sure that it has not already executed a forwarded request that is missing from its cache of
+    /// replies. It is sure only if this process was the leader in the request's term, and no reply to the request can
+    /// have been evicted from the cache. If it is not sure, it sends no reply, and the sender eventually reports an
+    /// unknown outcome.
     /// </summary>
     private bool MayReply(Message request, ulong requestId) =>
         request.Term == _lastLedTerm && !_forwards.MayBeEvicted(request.From, requestId);
@@ -319,8 +323,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Rebuilds the leader's progress list after a membership change, keeping the state of existing peers. A new peer
-    /// is probed with the last entry, so that its rejection reveals where its log ends even in an idle cluster.
+    /// Rebuilds the leader's replication progress list after a membership change, keeping the state of existing peers.
+    /// A new peer is first sent the log's last entry, so that its rejection tells the leader where the peer's log ends,
+    /// even if no new entries are written.
     /// </summary>
     private void RebuildProgress(LeaderState lead)
     {
@@ -380,16 +385,20 @@ public sealed partial class RaftNode
                 && (judged.IsVoid || !judged.MayVote || judged.Incarnation != 0);
         }
 
-        // Decide whether this node may vote. Look for its record in all memberships, because its vote may be needed to
-        // commit its own removal. If the record has no incarnation, a node that joined the cluster may vote only as a
-        // learner, which may have been promoted by an entry that it has not received yet. Every promotion records the
-        // incarnation, so a joined node that is listed as a voter without one is an initial voter that lost its data.
+        // Decide whether this node may vote. Search all known memberships for its record, not only the latest, because
+        // its vote may be needed to commit its own removal.
+        //
+        // If the record has no incarnation and this node joined an existing cluster, it may vote only while it is
+        // listed as a learner: it may already have been promoted by an entry that it has not received. If it is instead
+        // listed as a voter, it is an initial voter that lost its data and rejoined, because every promotion records an
+        // incarnation.
         var mine = _memberships.Find(_options.Node)?.Incarnation ?? 0;
         var mayBeUnnamed = !_options.IsJoining || _membership.IsLearner(_options.Node);
         _mayVote = mine == 0 ? _ownMayVote && mayBeUnnamed : mine == _incarnation;
 
-        // Keep reporting the loss of the log's tail until this node is promoted under its new incarnation. The first
-        // report may not have arrived, and the new incarnation alone does not show the leader that data is missing.
+        // Keep reporting that this node has lost the end of its log, until the membership lists it as a voter with its
+        // new incarnation (the id of its data directory). The first report may not have arrived, and a new incarnation
+        // alone does not tell the leader that entries are missing.
         _hasLostTail &= mine == 0 || mine != _incarnation;
     }
 
@@ -439,8 +448,9 @@ public sealed partial class RaftNode
             progress.Forget();
             if (_membership.IsLearner(standing.Peer))
             {
-                // Probe the learner with the last entry, because no new entry may follow that would reveal where its
-                // log ends. A voter needs no such probe: it is sent the entry that demotes it.
+                // Send the learner the last entry again, so that its response shows where its log ends even if no new
+                // entry is written. A voter does not need this, because it is about to be sent the entry that demotes
+                // it.
                 progress.BecomeProbe(LogIndex.Min(progress.Next, _log.Last.Index));
             }
         }
@@ -472,8 +482,8 @@ public sealed partial class RaftNode
     {
         if (lead.Transferee is { } under)
         {
-            // Let the running transfer switch to another voter, because a leader that is shutting down will not ask
-            // again.
+            // A transfer is already in progress. If this request accepts any target, allow that transfer to switch to
+            // another voter, because a leader that is shutting down does not repeat its request.
             lead.IsTransferToAnybody |= to is null;
             return (AdminResult.Busy, $"leadership is being handed to node {under}.");
         }
@@ -521,7 +531,8 @@ public sealed partial class RaftNode
         PeerProgress? best = null;
         foreach (var peer in lead.Peers)
         {
-            // Check IsUnconnected rather than IsLinkLost, which a late message from a stopped peer would clear.
+            // Check IsUnconnected rather than IsLinkLost. Any message from the peer clears IsLinkLost, even a delayed
+            // message from a peer that has stopped.
             if ((to is null || peer.Node == to) && peer.Peer is { IsIncoming: true, Counts: true, IsUnconnected: false }
                 && IsActive(peer) && (best is null || MeritOf(peer).CompareTo(MeritOf(best)) > 0))
             {

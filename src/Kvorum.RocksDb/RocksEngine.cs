@@ -34,12 +34,14 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly CompressionRatio _compression;
 
     /// <summary>
-    /// Holds the writes that bypass staging, such as a snapshot's work list and compaction's deletes.
+    /// The write batch for writes that do not go through <c>_staging</c>, such as the deletes of a history compaction,
+    /// and the <c>Superseded</c> entries that are written when a snapshot is loaded.
     /// </summary>
     private readonly Batch _batch = new();
 
     /// <summary>
-    /// Bulk loaders for the tables that a snapshot fills in key order: newest rows, history and large values.
+    /// Bulk loaders for the tables that are filled in key order when a snapshot is loaded: <c>Newest</c>,
+    /// <c>History</c> and <c>Values</c>.
     /// </summary>
     private readonly TableLoader[] _loaders;
 
@@ -48,19 +50,23 @@ public sealed partial class RocksEngine : IDeltaEngine
     private ChangeIndex _index;
 
     /// <summary>
-    /// The generation (key prefix) under which rows are written. Each snapshot load starts a new one, so it differs
-    /// from the published generation only during a load.
+    /// The generation number that prefixes the RocksDB key of every row written. Each snapshot load starts a new
+    /// generation. It differs from the generation that readers see only while a snapshot is being loaded.
     /// </summary>
     private uint _generation;
 
     private long _keyCount;
     private long _compacted;
 
-    /// <summary>A lower bound of the keys in compaction's work list.</summary>
+    /// <summary>
+    /// A lower bound for the keys in the <c>Superseded</c> table, which lists the rows that history compaction has yet
+    /// to delete.
+    /// </summary>
     private byte[] _workStart;
 
     /// <summary>
-    /// The stored key of the last lookup. Its row is cached, because it is nearly always the next key to be written.
+    /// The RocksDB key that was looked up last. Its row is cached in <c>_foundRow</c>, because the next write is nearly
+    /// always to the same key.
     /// </summary>
     private byte[]? _foundKey;
 
@@ -216,8 +222,9 @@ public sealed partial class RocksEngine : IDeltaEngine
     {
         var (start, end) = Keys.Bounds(_generation, Table.Newest, range);
 
-        // Forget the cached lookup. Staging caches the scanned rows, and serves them only if they are requested in
-        // order, so the first one must not be served from here.
+        // Clear the cache of the last lookup. _staging keeps the rows of this scan for later lookups, but returns them
+        // only if they are looked up in order. So the lookup of the first row must reach _staging, and not be answered
+        // from _foundRow.
         _foundKey = null;
         using var cursor = _staging.Merge(new Cursor(_newest, start, end), end, keepsRows: true);
         RocksView.ScanNewest(cursor, cursor.Seek(start), StagedReader, ref visitor);
@@ -380,7 +387,8 @@ public sealed partial class RocksEngine : IDeltaEngine
     }
 
     /// <summary>
-    /// Looks up a key's newest row. The result is cached, because the state machine reads a key just before writing it.
+    /// Looks up the latest version of a key. The result is cached, because the state machine reads a key just before
+    /// writing it.
     /// </summary>
     [MemberNotNull(nameof(_foundKey))]
     private byte[]? Find(ReadOnlySpan<byte> key)
@@ -396,7 +404,8 @@ public sealed partial class RocksEngine : IDeltaEngine
     }
 
     /// <summary>
-    /// Begins a change of a key: adds it to the change index, and copies its newest row, if any, to the history table.
+    /// Prepares to overwrite or delete a key: records the change in the index of changes, and copies the key's latest
+    /// version, if any, to the history table.
     /// </summary>
     private (byte[] Place, byte[]? Row) Supersede(
         ReadOnlySpan<byte> key, Revision revision, bool isExtended = false, bool isDelete = false)
@@ -416,10 +425,13 @@ public sealed partial class RocksEngine : IDeltaEngine
         return (storedKey, before);
     }
 
-    /// <summary>Adds a row that was superseded at <paramref name="since"/> to the history.</summary>
+    /// <summary>
+    /// Adds to the history table a version of a key that was overwritten or deleted at revision
+    /// <paramref name="since"/>.
+    /// </summary>
     /// <param name="isExtended">
-    /// Whether the next version is a delta on top of this row. The row must then be kept until a complete value or a
-    /// tombstone follows.
+    /// Whether the key's next version is stored as a delta that appends to this row. This row must then be kept until
+    /// the key gets a complete value or a tombstone.
     /// </param>
     private void AddHistory(
         bool isLoaded, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since, bool isExtended)
@@ -439,7 +451,8 @@ public sealed partial class RocksEngine : IDeltaEngine
     }
 
     /// <summary>
-    /// Adds a tombstone to the history. It becomes obsolete at the next revision, regardless of later writes.
+    /// Adds a tombstone to the history table. A compaction to any later revision may delete it, whether or not the key
+    /// is written again.
     /// </summary>
     private void AddTombstone(bool isLoaded, ReadOnlySpan<byte> key, Revision revision)
     {
@@ -452,8 +465,9 @@ public sealed partial class RocksEngine : IDeltaEngine
     }
 
     /// <summary>
-    /// Adds an entry to compaction's work list. From cluster version 5 on it includes the row's size, so that
-    /// compaction need not read the row to account for it.
+    /// Adds an entry to the <c>Superseded</c> table, which lists the rows that history compaction must delete. From
+    /// cluster version 5 on the entry includes the row's size, so that compaction can update the size totals without
+    /// reading the row.
     /// </summary>
     private void AddWork(bool isLoaded, Revision since, Obsolete kind, byte[] storedKeys, long bytes)
     {
@@ -468,8 +482,8 @@ public sealed partial class RocksEngine : IDeltaEngine
         var entry = Keys.Superseded(_generation, since, kind);
         if (!isLoaded && (kind & Obsolete.Tombstone) != 0)
         {
-            // Defer the tombstone's entry. Its key is not adjacent to that of the deleted row's entry, and RocksDB
-            // inserts faster when adjacent keys arrive together.
+            // Add the entry for a tombstone to the write batch later. Its RocksDB key is not adjacent to the key of the
+            // entry for the deleted row, and RocksDB inserts faster when consecutive writes have adjacent keys.
             _staging.PutLater(entry, storedKeys);
         }
         else
@@ -478,7 +492,9 @@ public sealed partial class RocksEngine : IDeltaEngine
         }
     }
 
-    /// <param name="isRead">Whether the writer may read the value before the next publish.</param>
+    /// <param name="isRead">
+    /// Whether the applying thread may need to read the value back before the pending writes are published.
+    /// </param>
     private void Store(bool isLoaded, byte[] key, ReadOnlySpan<byte> value, bool isRead = false)
     {
         if (isLoaded)

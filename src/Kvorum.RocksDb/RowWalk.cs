@@ -4,7 +4,8 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Iterates over all stored versions in a range, by key and then revision, by merging the history and the newest rows.
+/// Iterates over all stored versions of the keys in a range, ordered by key and then by revision. It merges the
+/// <c>History</c> table (earlier versions) with the <c>Newest</c> table (current versions).
 /// </summary>
 internal sealed class RowWalk : IDisposable
 {
@@ -48,8 +49,9 @@ internal sealed class RowWalk : IDisposable
     public RowHeader Header { get; private set; }
 
     /// <summary>
-    /// The main revision that superseded the current row. It is <see cref="long.MaxValue"/> for a newest row, and for a
-    /// tombstone, whose successor is not recorded.
+    /// The main revision at which the current row's key was next changed or deleted. It is <see cref="long.MaxValue"/>
+    /// if the row is the key's latest version, and also for a tombstone, because the next change is not recorded for
+    /// tombstones.
     /// </summary>
     public long Since { get; private set; }
 
@@ -100,7 +102,10 @@ internal sealed class RowWalk : IDisposable
         return _isAtHistory || _hasNewest;
     }
 
-    /// <summary>Makes the next move skip to this key's history. The skipped keys must have no newest row.</summary>
+    /// <summary>
+    /// Makes the next <c>MoveNext</c> skip ahead to this key's first row in the <c>History</c> table. The skipped keys
+    /// must not currently exist, that is, have a row in the <c>Newest</c> table.
+    /// </summary>
     public void SkipTo(ReadOnlySpan<byte> key) => _sought = Keys.HistoryStart(_generation, key);
 
     public void Dispose()

@@ -1,8 +1,9 @@
 namespace Kvorum.Cli.Completion;
 
 /// <summary>
-/// The shell completion scripts. Each passes the typed line to the program's <c>[suggest]</c> directive, so it works
-/// with any installed version. Without suggestions, the shell completes file names.
+/// The shell completion scripts. Each script gets its suggestions by running the program with the <c>[suggest]</c>
+/// directive and the typed line, so it works with any installed version. If there are no suggestions, the shell
+/// completes file names.
 /// </summary>
 internal static class CompletionScripts
 {

@@ -12,8 +12,8 @@ public static class BackgroundCalls
 
     /// <summary>
     /// Detaches the rest of the calling <c>async</c> method, and any work that it starts, from the current trace.
-    /// Client calls in that code create spans only under an activity that is started afterwards. Call this only from an
-    /// <c>async</c> method.
+    /// Client calls in that code create no spans, unless the code first starts an <c>Activity</c> of its own. Call this
+    /// only from an <c>async</c> method.
     /// </summary>
     public static void Begin()
     {

@@ -4,7 +4,9 @@ namespace Kvorum.Client;
 /// Measures the time that a call has used. It pauses while a large message is transferred, so that a slow link is not
 /// mistaken for a dead one. Thread-safe.
 /// </summary>
-/// <param name="isDeadline">Whether the limit also covers transfers, because the caller set it for this call.</param>
+/// <param name="isDeadline">
+/// True if the clock must not pause for transfers, because the caller set the time limit explicitly for this call.
+/// </param>
 /// <param name="onData">Called whenever part of a large message is sent or received.</param>
 internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadline, Action? onData = null)
 {
@@ -12,8 +14,9 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
     public const int PartBytes = 16 * 1024;
 
     /// <summary>
-    /// The maximum number of failed transfers whose duration is excluded from the used time. Without this limit, a
-    /// transfer that always fails would be retried forever.
+    /// The time spent transferring a large message normally does not count towards a call's timeout. This is the most
+    /// failed transfers for which that holds. Without this limit, a transfer that always fails would be retried
+    /// forever.
     /// </summary>
     public const int RepeatedTransfersMax = 2;
 
@@ -41,7 +44,8 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
     }
 
     /// <summary>
-    /// The remaining time. Unless the limit is a deadline, it is at least the minimum duration of an attempt.
+    /// The time that remains for the call. If the call has no hard deadline (<c>isDeadline</c> is false), the result is
+    /// never less than <c>Failover.AttemptMin</c>, the minimum time allowed for one attempt.
     /// </summary>
     public TimeSpan Left => (limit - Used) switch
     {
@@ -50,7 +54,10 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
         _ => Failover.AttemptMin,
     };
 
-    /// <summary>Whether failed attempts have spent a long time on transfers.</summary>
+    /// <summary>
+    /// Whether earlier, failed attempts together spent more than <c>Failover.AttemptMin</c> on sending or receiving
+    /// large messages.
+    /// </summary>
     public bool HadSlowTransfer
     {
         get

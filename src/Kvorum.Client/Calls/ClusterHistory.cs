@@ -7,8 +7,9 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Detects that the cluster was restored or replaced, which invalidates all revisions seen before. Each such event ends
-/// one history and starts another, and a history is identified by the token that fires when it ends. Thread-safe.
+/// Detects that the cluster was restored or replaced, which invalidates all revisions seen before. The period between
+/// two such events is called a history. Each history is identified by a cancellation token, which is cancelled when
+/// that history ends. Thread-safe.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and its tokens outlive the client.")]
 internal sealed class ClusterHistory(ILogger logger)
@@ -21,11 +22,15 @@ internal sealed class ClusterHistory(ILogger logger)
     private string? _incarnations;
 
     /// <summary>
-    /// Fires when the cluster is restored or replaced. Only leases use this token, so user callbacks cannot delay them.
+    /// A token that is cancelled when the cluster is restored or replaced. Leases have this separate token, so that
+    /// slow user callbacks on the general token cannot delay the notification of the leases.
     /// </summary>
     public CancellationToken LeasesEnded => _leasesEnded.Token;
 
-    /// <summary>The current history and the highest revision seen in it. Read it before sending a request.</summary>
+    /// <summary>
+    /// The highest revision seen since the cluster was last restored or replaced, and the token that is cancelled when
+    /// that next happens. Read it before sending a request.
+    /// </summary>
     public ObservedRevision Now
     {
         get
@@ -81,7 +86,9 @@ internal sealed class ClusterHistory(ILogger logger)
             {
                 _ = _leasesEnded.CancelAsync();
                 _leasesEnded = new CancellationTokenSource();
-                _ = _ended.CancelAsync(); // The token changes now; its callbacks run outside the lock.
+
+                // CancelAsync marks the token as cancelled at once, but runs its callbacks outside this lock.
+                _ = _ended.CancelAsync();
                 _ended = new CancellationTokenSource();
                 _revision = 0;
                 _incarnations = null;
@@ -103,9 +110,9 @@ internal sealed class ClusterHistory(ILogger logger)
     }
 
     /// <summary>
-    /// Whether no member has the same data directory as before, although at least one member id is the same. This
-    /// happens when a cluster is recreated with the same settings. A rolling replacement of members or disks instead
-    /// leaves some member unchanged, or changes the ids.
+    /// Whether the two member lists share at least one member id, but no member has kept its data directory. This shows
+    /// that the cluster was recreated with the same settings. Replacing members or disks one at a time looks different:
+    /// some member is unchanged, or all the ids are new.
     /// </summary>
     private static bool AreAllReplaced(string? before, string? now)
     {

@@ -3,15 +3,15 @@ using Kvorum.Protocol.Grpc;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Sends a request to one endpoint, and also to all the others if the first has not responded after a short delay.
-/// Unlike a shorter timeout, this still accepts the late response of a distant endpoint. The request must be
-/// idempotent.
+/// Sends a request to one endpoint, and also to all the others if the first has not responded after a short delay. The
+/// first attempt is not cancelled, as it would be by a short timeout, so a distant endpoint can still respond late. The
+/// request must be idempotent.
 /// </summary>
 internal static class HedgedAttempt
 {
     /// <summary>
-    /// How long to wait for the first endpoint before also trying the others. Acquiring a lock is allowed at least one
-    /// second, so this leaves the others most of that time.
+    /// How long to wait for the first endpoint before also trying the others. The timeout for acquiring a lock is at
+    /// least one second, so most of it remains for the other endpoints.
     /// </summary>
     public static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(400);
 

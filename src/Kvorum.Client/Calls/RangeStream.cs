@@ -18,7 +18,9 @@ internal static class RangeStream
         [EnumeratorCancellation] CancellationToken cancel)
     {
         AttemptTimeout? timeout = null;
-        var endpoints = invoker.Pool.Known; // An earlier page read has resolved the endpoints.
+
+        // The endpoints are already known, because the caller has read a page before.
+        var endpoints = invoker.Pool.Known;
         var endpoint = endpoints[invoker.Pool.Preferred % endpoints.Length];
         var current = invoker.Login.CurrentFor(endpoint);
         var token = current is Login.Placeholder ? invoker.Login.Basic : current;

@@ -7,7 +7,10 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <summary>Records one serialization of a value, including the state that its JSON omits.</summary>
+/// <summary>
+/// Serializes a value once and records what happens: the JSON that is written, and any state of the value that the JSON
+/// omits.
+/// </summary>
 internal sealed partial class JsonRecording(bool isCopy)
 {
     [ThreadStatic]
@@ -20,8 +23,8 @@ internal sealed partial class JsonRecording(bool isCopy)
     private readonly HashSet<object> _sequences = new(ReferenceEqualityComparer.Instance);
 
     /// <summary>
-    /// The value that the last getter returned. <c>_isRepeated</c> is true if that value is a lazy sequence that an
-    /// earlier getter also returned.
+    /// The value returned by the most recently called getter. <c>_isRepeated</c> is true if this value is a lazily
+    /// evaluated sequence, and an earlier getter returned the same instance.
     /// </summary>
     private object? _memberValue;
     private bool _isRepeated;
@@ -30,15 +33,21 @@ internal sealed partial class JsonRecording(bool isCopy)
     public byte[] Whole { get; private set; } = [];
 
     /// <summary>
-    /// State that the JSON does not contain, each with an error message. It counts as lost unless the deserialized copy
-    /// produces an equal entry.
+    /// The parts of the value's state that its JSON does not contain, each with an error message. Such a part counts as
+    /// lost in serialization, unless recording the deserialized copy produces an equal item in this list.
     /// </summary>
     public List<(string Reason, object? Content)> Notes { get; } = [];
 
-    /// <summary>How a round trip may change each member, by JSON name. The root value has the name <c>$</c>.</summary>
+    /// <summary>
+    /// For each property or field, how serializing and deserializing may change its value. The keys are JSON names, and
+    /// <c>$</c> stands for the root value.
+    /// </summary>
     public Dictionary<string, JsonRisk> Risks { get; } = [];
 
-    /// <summary>Each member that was read, by JSON name, with its owner if the member is computed.</summary>
+    /// <summary>
+    /// The JSON name of each property or field that the serializer read. For a computed property, <c>ComputedFrom</c>
+    /// is the object that has the property.
+    /// </summary>
     public List<(string Name, object? ComputedFrom)> Reads { get; } = [];
 
     /// <summary>The JSON names of the public fields that were left out.</summary>
@@ -47,7 +56,9 @@ internal sealed partial class JsonRecording(bool isCopy)
     /// <summary>Whether the value contains a type with a public field that is marked as not serialized.</summary>
     public bool HasMarkedFields { get; private set; }
 
-    /// <param name="isMember">Whether the value is a member of a set, which its JSON identifies.</param>
+    /// <param name="isMember">
+    /// Whether the value is an element of a set. Such an element is identified by its JSON.
+    /// </param>
     public static JsonTypeInfo<T> WriterFor<T>(JsonTypeInfo<T> given, bool isMember) =>
         JsonContracts.Extend(given, options =>
         {
@@ -68,8 +79,8 @@ internal sealed partial class JsonRecording(bool isCopy)
         _current = recording;
         try
         {
-            // Wrap the value in a converter, which is the only way to get the serializer's own writer. The writer's
-            // position gives the offset at which each field starts.
+            // Serialize the value from inside a converter, because that is the only way to get the Utf8JsonWriter that
+            // the serializer uses. The writer's position then gives the offset at which each field starts.
             var root = new WritingConverter<JsonRecording>((output, _) =>
             {
                 recording._output = output;
@@ -102,8 +113,9 @@ internal sealed partial class JsonRecording(bool isCopy)
             var risk = JsonMembers.RiskOf(type, member, isAdded);
             if (isAdded && JsonMembers.IsMarked(type, member))
             {
-                // The field is marked as not serialized, so omit it. In a set member, write it with its default value
-                // instead, because since release 0.4 the bytes that identify a member include such a field's name.
+                // The field is marked as not serialized, so omit it. If the object is an element of a set, write the
+                // field with its default value instead: an element is identified by its JSON, which has included the
+                // names of such fields since release 0.4.
                 get = isMember ? _ => JsonMembers.DefaultOf(member.PropertyType) : null;
                 risk = JsonRisk.Computed;
             }
@@ -142,8 +154,9 @@ internal sealed partial class JsonRecording(bool isCopy)
             throw new CycleException(ReferenceEquals(value, _memberValue) ? null : value);
         }
 
-        // Record a loss if the value would be deserialized as its base type. A run-time proxy, such as Entity
-        // Framework's, is exempt, because it only stands in for that type.
+        // Record data loss if the value would be deserialized as its declared base type instead of its actual type. A
+        // proxy class generated at run time, such as Entity Framework's, is exempt, because it only stands in for the
+        // base type.
         var actual = value.GetType();
         if (actual != declared && !actual.Assembly.IsDynamic)
         {
@@ -175,8 +188,8 @@ internal sealed partial class JsonRecording(bool isCopy)
             ? JsonContracts.Try(() => get(owner)) ?? JsonMembers.DefaultOf(member.PropertyType)
             : get(owner);
 
-        // If a default value is omitted from the JSON, the copy gets the member's initial value instead. That may
-        // differ, so the member must be compared.
+        // The serializer may omit a member that has its type's default value. In the deserialized copy, the member then
+        // keeps its initial value, which may be different. So mark the member for comparison with the copy.
         var isUnwritten = risk is JsonRisk.None
             && member is not { ShouldSerialize: null, Options.DefaultIgnoreCondition: JsonIgnoreCondition.Never }
             && Equals(_memberValue, JsonMembers.DefaultOf(member.PropertyType));
@@ -208,8 +221,8 @@ internal sealed partial class JsonRecording(bool isCopy)
     }
 
     /// <summary>
-    /// Provides metadata for <c>JsonElement</c>. A member of type <c>object</c> is deserialized as one, and a
-    /// source-generated context may not include that type.
+    /// Provides serializer metadata for <c>JsonElement</c>, which a source-generated context may lack. It is needed
+    /// because a property of type <c>object</c> is deserialized as a <c>JsonElement</c>.
     /// </summary>
     private sealed class ElementResolver : IJsonTypeInfoResolver
     {
@@ -219,7 +232,8 @@ internal sealed partial class JsonRecording(bool isCopy)
     }
 
     /// <summary>
-    /// Records an unpaired surrogate in a string as a loss, because the JSON writer would replace it silently.
+    /// A string converter that records data loss if a string contains an unpaired surrogate, which the JSON writer
+    /// would silently replace.
     /// </summary>
     private sealed class UnicodeConverter : JsonConverter<string>
     {

@@ -7,16 +7,22 @@ namespace Kvorum.Client;
 /// </param>
 internal sealed record QueueFront(KeyValue[] Items, long Revision, TimeSpan? Wait);
 
-/// <summary>Finds the front of a queue by reading the first keys of each of its ranges. Thread-safe.</summary>
+/// <summary>
+/// Finds the first available items of a queue, by reading the first keys of each key range in which the queue stores
+/// items. Thread-safe.
+/// </summary>
 internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
 {
     /// <summary>
-    /// The most items that one transaction tries to take. Each needs one level of nesting, and this is the cluster's
-    /// maximum depth.
+    /// The most items that one transaction tries to take. Each item needs one more level of nested transactions, and
+    /// the cluster allows at most this many levels.
     /// </summary>
     public const int FrontMax = 16;
 
-    /// <summary>The keys per page, with a margin for items that other consumers have taken.</summary>
+    /// <summary>
+    /// The number of keys to read per page. It is more than <c>FrontMax</c>, because some of the items may already be
+    /// taken by other consumers.
+    /// </summary>
     private const int PageKeys = 64;
 
     private static readonly ListOptions KeysOnly = new() { IsKeysOnly = true, SkipsCount = true };
@@ -25,13 +31,15 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
     private readonly HeldItems _held = new(client);
 
     /// <param name="unmovable">
-    /// Items that could not be moved to a new key, and are ordered by their mod revision instead.
+    /// The keys of items that could not be moved to a new key. The position of these items in the queue is given by
+    /// their mod revision.
     /// </param>
-    /// <param name="isLeftOut">Selects the unmovable items to omit.</param>
+    /// <param name="isLeftOut">Returns true for those <c>unmovable</c> items that the result must omit.</param>
     public async Task<QueueFront> ReadAsync(
         IReadOnlySet<Bytes> unmovable, Predicate<KeyValue> isLeftOut, CancellationToken cancel)
     {
-        // Read concurrently, because the older a response is, the more of its items other consumers have taken.
+        // Run both reads concurrently to keep their results fresh. The older a result is, the more of its items other
+        // consumers have already taken.
         var first = ReadEnqueuedAsync(unmovable, cancel);
         var second = ReadScheduledAsync(unmovable, cancel);
         await Task.WhenAll(first, second).ConfigureAwait(false);
@@ -55,8 +63,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
         var rival = positions.Count == 0 ? long.MaxValue : positions.Min(one => one.Place);
         var unordered = await _unordered.ReadAsync(rival, unmovable, cancel).ConfigureAwait(false);
 
-        // Ignore items with random ids that were created after the enqueued range was read. They could otherwise
-        // overtake an earlier item that the read missed.
+        // Of the items with random ids, ignore those that were created after ReadEnqueuedAsync read its range. Such an
+        // item could otherwise be delivered before an earlier item that was also too new for that read.
         positions.AddRange(unordered.Places.Where(one => one.Item.CreateRevision <= enqueued.Revision));
         return new QueueFront(
             [
@@ -70,8 +78,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
     }
 
     /// <summary>
-    /// Whether the retry delay of any failed item uses a lease. Such a lease expires by itself, which frees part of the
-    /// user's lease quota.
+    /// Returns whether any failed item is waiting for its retry behind a lease that times the delay. Such a lease
+    /// expires by itself, and then no longer counts against the user's lease quota.
     /// </summary>
     public async Task<bool> HasLeasedDelayAsync(CancellationToken cancel)
     {
@@ -106,7 +114,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
     }
 
     /// <returns>
-    /// The <see cref="ItemState.Held"/> items, and the first failed items whose retry delay has expired.
+    /// The items in state <see cref="ItemState.Held"/>, and the earliest of the items that failed processing and are
+    /// now due for a retry.
     /// </returns>
     private async Task<QueueFront> ReadScheduledAsync(IReadOnlySet<Bytes> unmovable, CancellationToken cancel)
     {
@@ -135,7 +144,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
                 var isMarked = marked.Contains(keys.MarkerOf(item.Key));
                 var left = id.State is ItemState.Retry ? id.Time - client.Time.GetUtcNow() : TimeSpan.Zero;
 
-                // Ignore an implausibly long delay, which means that the writer's clock is ahead.
+                // Ignore an implausibly long retry delay. It means that the client that scheduled the retry has a clock
+                // that is ahead of ours.
                 var isEarly = id.IsTimed && left > TimeSpan.Zero && left <= 2 * QueueWriter.DelayMax;
                 isDelayed = isEarly || (isMarked && id.State is ItemState.Retry && item.Version == 1);
                 wait ??= isEarly ? left : null;
@@ -148,7 +158,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
 
             if (isDelayed || due >= FrontMax || !page.HasMore)
             {
-                return new QueueFront([.. found], revision, wait); // Items after a delayed one are due even later.
+                // Stop at the first item whose retry is not due yet, because the items after it are due even later.
+                return new QueueFront([.. found], revision, wait);
             }
 
             range = range with { From = next };

@@ -6,14 +6,14 @@ namespace Kvorum.Client;
 public record CallOptions
 {
     /// <summary>
-    /// The positive timeout of the whole call, including retries and transfers; null for
-    /// <see cref="KvorumClientOptions.Timeout"/>. For a scan, it limits each wait for more data.
+    /// The timeout for the whole call, including retries and data transfer. It must be positive; null selects
+    /// <see cref="KvorumClientOptions.Timeout"/>. For a scan, it instead limits each wait for more data.
     /// </summary>
     public TimeSpan? Timeout { get; init; }
 
     /// <summary>
-    /// Called whenever part of a large response arrives. Scans set it, which also excludes the time of transfers from
-    /// the read's timeout.
+    /// Called whenever part of a large response arrives. Scans set this callback. If it is set, the time spent
+    /// transferring large messages does not count towards the read's timeout.
     /// </summary>
     internal Action? OnData { get; init; }
 }
@@ -35,8 +35,9 @@ public sealed record ListOptions : ReadOptions
     public long? Limit { get; init; }
 
     /// <summary>
-    /// Skips counting the keys beyond the limit. The cost of a page in key order is then independent of the range's
-    /// size, and <see cref="KeyPage.Count"/> is only a lower bound. With a limit, such a page also ends at 16 MiB.
+    /// Whether to skip counting the keys beyond the limit. If so, <see cref="KeyPage.Count"/> is only a lower bound,
+    /// and the cost of reading a page in key order does not depend on the size of the range. If a limit is set, such a
+    /// page is also cut off at 16 MiB.
     /// </summary>
     public bool SkipsCount { get; init; }
 
@@ -96,8 +97,8 @@ public sealed record LeaseOptions : CallOptions
     public bool EndsWithClient { get; init; }
 
     /// <summary>
-    /// Marks the lease of a lock. After <see cref="KvorumClient.LeaveLocksToExpire"/>, disposing the client does not
-    /// revoke it, despite <see cref="EndsWithClient"/>.
+    /// Whether the lease belongs to a lock. Once <see cref="KvorumClient.LeaveLocksToExpire"/> has been called,
+    /// disposing the client does not revoke such a lease, even if <see cref="EndsWithClient"/> is set.
     /// </summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public bool ProtectsWork { get; init; }

@@ -1,6 +1,8 @@
 namespace Kvorum.Client;
 
-/// <summary>Keeps a wait for an item, lock or change going while the cluster is unavailable.</summary>
+/// <summary>
+/// Retries calls during a cluster outage, so that waiting for a queue item, a lock or a change does not fail.
+/// </summary>
 internal static class OutageWait
 {
     /// <summary>
@@ -8,7 +10,9 @@ internal static class OutageWait
     /// </summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Retries a call for as long as it fails without effect because of an outage.</summary>
+    /// <summary>
+    /// Retries a call for as long as it fails because of a cluster outage and is known to have had no effect.
+    /// </summary>
     /// <param name="deadline">Ends the retries: once it is cancelled, the next failure is thrown.</param>
     public static async Task<T> ThroughOutagesAsync<T>(
         this KvorumClient client, Func<Task<T>> call, CancellationToken cancel, CancellationToken deadline = default)

@@ -40,7 +40,8 @@ internal sealed class ConnectionString
                 ? text[..(at + "Password".Length)]
                 : text;
 
-            // Do not quote an unknown key after Password, because it may be the rest of the password.
+            // If the unknown key comes after the Password setting, leave it out of the message, because it may be part
+            // of the password.
             throw new ArgumentException(
                 key.Contains(';') ? Malformed
                 : beforePassword.Contains(key, StringComparison.OrdinalIgnoreCase) ? $"Unknown key '{key}'; {expected}."
@@ -71,8 +72,9 @@ internal sealed class ConnectionString
     private string? Find(string key) => _values.TryGetValue(key, out var value) ? (string)value : null;
 
     /// <summary>
-    /// Returns a setting's value if it is safe to quote in error messages. A value with '=' is rejected, because after
-    /// a mistyped separator it would contain the following settings, possibly including the password.
+    /// Returns a setting's value, after checking that it is safe to show in error messages. It throws for a value that
+    /// contains '=': if a separator was mistyped, that value includes the following settings, and possibly the
+    /// password.
     /// </summary>
     private string? FindQuotable(string key, bool isPath = false)
     {

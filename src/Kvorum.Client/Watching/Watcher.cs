@@ -74,7 +74,10 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             var endpoints = await NextRoundAsync(failures, end.Token, cancellationToken).ConfigureAwait(false);
             var endpoint = endpoints[index % endpoints.Length];
             using var stream = new WatchStream(endpoint, _invoker.Time, _options, end.Token);
-            _parts.Clear(); // Discard fragments, because the new stream resends their entire revision.
+
+            // Discard the fragments of a partly received revision, because the new stream sends that revision again in
+            // full.
+            _parts.Clear();
             while (await NextAsync(stream, endpoint, end.Token, cancellationToken).ConfigureAwait(false) is { } batch)
             {
                 // Only events reset the failure count, because only they prove that the node works.
@@ -93,7 +96,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// </summary>
     internal Task RequestProgressAsync() => _stream?.RequestProgressAsync() ?? Task.CompletedTask;
 
-    /// <summary>The endpoints, after a pause if all of them have just failed.</summary>
+    /// <summary>Returns the endpoints to try. If all of them have just failed, it waits briefly first.</summary>
     private async Task<Endpoint[]> NextRoundAsync(int failures, CancellationToken cancel, CancellationToken caller)
     {
         try
@@ -210,15 +213,15 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     {
         if (_invoker.History.IsNew(cluster))
         {
-            // Read linearizably, because a lagging node may not know yet that this cluster was migrated from the former
-            // one.
+            // The cluster id has changed. Make a linearizable read first, because a lagging node may not know yet that
+            // the new cluster was migrated from the old cluster, so that the old revisions are still valid.
             await ReadLinearizablyAsync(cancel).ConfigureAwait(false);
         }
 
         _invoker.History.Observe(_opened, cluster, revision, stream.Hints, isLinearizable: false);
         if (Revision < 0)
         {
-            // The watch has no start revision yet, so an earlier restore does not affect it.
+            // The watch has no start revision yet, so it does not matter if the cluster was restored before now.
             _replaced = _invoker.History.Now.Replaced;
         }
         else if (revision < Math.Min(Revision, _opened.Revision) && !_replaced.IsCancellationRequested)
@@ -233,8 +236,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             throw new KvorumCompactedException(oldest) { IsClusterReplaced = true };
         }
 
-        // Opening this stream may itself have revealed a restore. Use the current token, so that the stream's later
-        // responses are not ignored as coming from the former cluster.
+        // Opening this stream may itself have revealed that the cluster was restored. Associate the stream with the
+        // current cancellation token, so that its later responses are not ignored as coming from the cluster before the
+        // restore.
         _opened = _opened with { Replaced = _replaced };
     }
 
@@ -256,8 +260,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     }
 
     /// <summary>
-    /// Returns the compacted revision if the watch starts before it. A node reports that before any progress
-    /// notification.
+    /// Returns the revision up to which history is compacted if the watch starts before that revision; otherwise null.
+    /// It requests a progress notification and reads one response, because a node reports such a compaction before it
+    /// sends any progress notification.
     /// </summary>
     private async Task<long?> FindCompactionAsync(WatchStream stream, CancellationToken cancel)
     {
@@ -315,9 +320,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             _parts.Clear();
         }
 
-        // The watch has caught up when a progress notification arrives. On etcd, also accept the watch's confirmation
-        // if there are no events to replay, because since 3.5.22 etcd sends no progress notification until it has
-        // reached the watch's start revision.
+        // The watch has caught up when a progress notification arrives. With an etcd server, the confirmation of the
+        // watch also counts, provided that there are no past events to send. This is needed because etcd 3.5.22 and
+        // later sends no progress notification until its store has reached the watch's start revision.
         _hasCaughtUp = response.Created
             ? endpoint.IsEtcd && response.Header.Revision <= Revision
             : _hasCaughtUp || response.Events.Count == 0;
@@ -346,8 +351,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             RangeEnd = Messages.ToPb(_range.End),
             StartRevision = Revision < 0 ? 0 : Revision + 1,
             PrevKv = _options.WithPrevious,
-            // An idle queue consumer requests no progress notifications. They would advance its revision, so that after
-            // a reconnect it would skip events that the node had withheld.
+            // Do not request progress notifications for an idle queue consumer, to which the node sends no events. A
+            // notification would advance the watch's revision, so after a reconnect the watch would skip the events
+            // that were not sent.
             ProgressNotify = !_options.IsIdleConsumer,
             Fragment = true,
         };

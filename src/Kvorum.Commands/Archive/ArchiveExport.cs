@@ -64,9 +64,10 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
     }
 
     /// <summary>
-    /// Returns the amount to add to the restored revision, so that it exceeds the archive's highest revision by at
-    /// least half of <paramref name="steps"/>. The amount is a multiple of <paramref name="steps"/>, so that all nodes
-    /// get the same value even if the old cluster adds to the archive between their restores.
+    /// Returns how much to add to the restored revision, so that the sum exceeds the archive's highest revision by at
+    /// least half of <paramref name="steps"/>. The amount is rounded up to a multiple of <paramref name="steps"/>.
+    /// Nodes that are restored one after another thus compute the same amount, even if the old cluster is still writing
+    /// to the archive.
     /// </summary>
     public long IncreaseIn(long steps) => steps * (((HighestRevision - Revision + (steps / 2)) / steps) + 1);
 

@@ -20,7 +20,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     private const long DayMilliseconds = 24 * 3_600_000;
 
     /// <summary>
-    /// The maximum size of the entries that are buffered, unapplied, once the requested revision is reached.
+    /// The size limit of the buffer in which <c>ApplyRun</c> holds back log entries, instead of applying them, after
+    /// the replay has reached the requested revision.
     /// </summary>
     private const long HeldBytesMax = 16 << 20;
 
@@ -30,7 +31,10 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>The newest revision that is known to be restorable, and its time.</summary>
     private (long Revision, long Time)? _reached;
 
-    /// <summary>The first log checkpoint after the requested time; null if the replay has not reached one.</summary>
+    /// <summary>
+    /// The revision and time of the first checkpoint (<c>LogMark</c>) in the archived log after the requested time;
+    /// null if the replay has not reached one.
+    /// </summary>
     private (long Revision, long Time)? _beyond;
 
     /// <summary>The index of the last applied entry that did not raise the revision above the requested one.</summary>
@@ -55,8 +59,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         () => Volatile.Read(ref _revision) is > 0 and var revision ? $"revision {revision}" : "loading a full backup");
 
     /// <summary>
-    /// Replays up to the requested time or revision. For a revision, it restores the last state with that revision,
-    /// because changes to users, leases and quotas do not raise the revision.
+    /// Replays the log up to the requested time or revision. Several successive states can have the same revision,
+    /// because changes to users, leases and quotas do not raise it. The last of those states is restored.
     /// </summary>
     /// <exception cref="ArchiveException">
     /// The restore is impossible; the message names the nearest restorable points.
@@ -82,8 +86,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
 
             if (moment.Revision is not null && State.Index != _atRevision)
             {
-                // The replay went past the requested revision, because only applying an entry shows that it raises the
-                // revision. An entry cannot be undone, so replay again and stop before that entry.
+                // The replay went past the requested revision, because whether an entry raises the revision is known
+                // only after it is applied. Applying cannot be undone, so replay again and stop before that entry.
                 var last = _atRevision;
                 LoadAny(usable);
                 Advance(period.Timeline, moment, last);
@@ -107,15 +111,18 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     }
 
     /// <summary>
-    /// Verifies a timeline: replays each restorable period, and reads the files without log entries (heartbeats and gap
-    /// markers).
+    /// Verifies one timeline of the archive. It replays the log of every period that can be restored, and also reads
+    /// the files that hold no log entries (heartbeat files and gap markers).
     /// </summary>
     /// <returns>The problems found.</returns>
     public IEnumerable<string> Verify(Survey survey) => survey.Periods.SelectMany(Verify).Concat(
         survey.Timeline.LogFrom(0, cancel).Where(file => file.IsHeartbeat || file.Kind is ArchiveFileKind.Gap)
             .Select(ProblemOf).OfType<string>());
 
-    /// <summary>Replays a period's log from each full backup to the next, and yields the problems found.</summary>
+    /// <summary>
+    /// Verifies one restorable period of the archive by replaying its log from each full backup to the next. Yields the
+    /// problems found.
+    /// </summary>
     private IEnumerable<string> Verify(Period period)
     {
         (ulong Index, ulong Hash)? replayed = null;
@@ -171,8 +178,9 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>Throws if a later file's timestamp shows that the leader's clock went backwards.</summary>
     private void RequireSteadyClock(Period period, long time, long stop)
     {
-        // A clock that goes back by a day triggers a full backup. So log files are checked only up to the first full
-        // backup that is more than a day after the stop time; later, only full backups are checked.
+        // To limit the search, check log files only up to the first full backup that is dated more than a day after the
+        // stop time. Beyond that backup it is enough to check full backups, because the leader takes one whenever its
+        // clock goes back by a day.
         var far = period.Fulls.FirstOrDefault(full => full.Last > State.Index && full.Time - stop > DayMilliseconds);
         var earlier = period.Timeline.LogFrom(State.Index + 1, cancel).TakeWhile(file => !(file.After > far?.Last))
             .Concat(period.Fulls.Where(full => full.Last > State.Index))
@@ -238,8 +246,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
 
             if (file.Last > State.Index && (file.After > State.Index || file.Kind is ArchiveFileKind.Gap))
             {
-                // Skip this file, which is a gap marker or starts after the next entry. Another leader's file may have
-                // the missing entries.
+                // Skip this file, because it is a gap marker or starts later than the next entry needed. A file that
+                // another leader archived may contain the missing entries.
                 continue;
             }
 
@@ -248,8 +256,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                 return;
             }
 
-            // Record this file's revision and time as restorable, unless it only has entries that the loaded full
-            // backup covers. In that case, keep the backup's time.
+            // Record this file's revision and time as the newest restorable point. Skip this if the full backup that
+            // was loaded already includes all of the file's entries, so that the backup's own time is kept.
             _reached = file.Last == State.Index && (file.Last > first || file.IsHeartbeat)
                 ? (file.Revision, file.Time)
                 : _reached;
@@ -312,8 +320,9 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <returns>False if the replay ends within these entries.</returns>
     private bool ApplyRun(ArchiveFile file, ArchiveReader reader, LogMark mark, ulong count, long? revision, ulong last)
     {
-        // Once the store is at the target revision, a write to keys either raises the revision too far or changes
-        // nothing. So buffer such writes, and apply them only if another kind of entry follows or the buffer is full.
+        // Once the store is at the requested revision, an entry that only writes keys is not needed: it either raises
+        // the revision past the requested one or changes nothing. So buffer such entries, and apply them only if
+        // another kind of entry follows or the buffer is full.
         var held = new List<byte[]>();
         var heldBytes = 0L;
         for (; count > 0; count--)

@@ -6,7 +6,7 @@ using Kvorum.Server.Archive;
 
 namespace Kvorum.Commands.Archive;
 
-/// <summary>A snapshot file in a node's --backup-dir, as its name describes it.</summary>
+/// <summary>A snapshot file in a node's --backup-dir, with the time and revision parsed from its file name.</summary>
 /// <param name="Time">Unix milliseconds.</param>
 internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Revision)
 {

@@ -67,11 +67,13 @@ internal static class UserDeletion
         var user = parsed.User();
         var exists = (await cluster.Auth.ListUsersAsync(cancel).ConfigureAwait(false)).Contains(user);
 
-        // Query first, so that a cluster that does not track lease owners fails before anything is deleted.
+        // List the user's leases first. On a cluster that does not track who owns a lease, the command then fails
+        // before it has deleted anything.
         var (held, _) = await cluster.Quotas.ListLeasesAsync(user, limit: 1, cancel).ConfigureAwait(false);
         if (exists || held == 0)
         {
-            // If the name has neither a user nor leases, this call fails with the cluster's usual error.
+            // If the user does not exist and has left no leases, this call reports the cluster's usual error for an
+            // unknown user.
             await DeleteAsync(cluster, user, cancel).ConfigureAwait(false);
         }
 

@@ -94,7 +94,8 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
     {
         const string Bundle = "AWS_CA_BUNDLE";
 
-        // Ignore a missing file: a profile mounted into a container may name one on the host that is not needed.
+        // Ignore the profile's CA bundle if the file does not exist. A profile that is mounted into a container may
+        // refer to a file on the host, which the container does not need.
         if (Variable(Bundle) is null && BundleOfProfile() is [_, ..] path && File.Exists(path))
         {
             Environment.SetEnvironmentVariable(Bundle, Path.GetFullPath(path));
@@ -112,7 +113,9 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         }
         catch (Exception e) when (e is InvalidDataException or IOException or UnauthorizedAccessException)
         {
-            return null; // The credential lookup reports this error if it needs the profile.
+            // Ignore an unreadable profile here. If the credentials are to come from it, their lookup reports the
+            // error.
+            return null;
         }
     }
 

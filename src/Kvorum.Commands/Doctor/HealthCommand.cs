@@ -55,7 +55,8 @@ internal static class HealthCommand
             await Task.Delay(Pause, cancel).ConfigureAwait(false);
             var next = await AskAsync(cluster, endpoint, path, left, cancel).ConfigureAwait(false);
 
-            // Keep the previous result if the deadline cut this attempt short, because it is more informative.
+            // If the deadline cut this attempt short, keep the previous attempt's result, which says more than a
+            // timeout.
             state = next.HasAnswered || clock.Elapsed < timeout - Pause ? next : state;
         }
 

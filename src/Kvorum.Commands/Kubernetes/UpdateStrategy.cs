@@ -3,8 +3,9 @@ using System.Text.Json.Nodes;
 namespace Kvorum.Commands.Kubernetes;
 
 /// <summary>
-/// The two update strategies under which the StatefulSet controller deletes no pod. With the Helm chart's partition, it
-/// recreates pods from the last template on which all pods were ready. With OnDelete, it uses the newest template.
+/// Handles the two StatefulSet update strategies under which Kubernetes does not replace outdated pods itself. The
+/// first is RollingUpdate with the Helm chart's high <c>partition</c> value: a deleted pod is recreated from the last
+/// template on which all pods were ready. The second is OnDelete: a deleted pod is recreated from the newest template.
 /// </summary>
 internal static class UpdateStrategy
 {
@@ -25,10 +26,11 @@ internal static class UpdateStrategy
         : new() { ["type"] = "RollingUpdate", ["rollingUpdate"] = new JsonObject { ["partition"] = Partition } };
 
     /// <summary>
-    /// Returns the managed fields with the strategy reassigned to the tool that applies the StatefulSet. Otherwise that
-    /// tool's next server-side apply would conflict, or could not remove the partition.
+    /// Returns the StatefulSet's <c>managedFields</c>, changed so that the update strategy is owned by the tool that
+    /// applies the StatefulSet instead of by us. Otherwise that tool's next server-side apply would report a conflict,
+    /// or could not remove the <c>partition</c> field.
     /// </summary>
-    /// <returns>Null if we own no field.</returns>
+    /// <returns>Null if our field manager owns no field.</returns>
     public static JsonArray? Disowned(JsonNode set)
     {
         var entries = set["metadata"]?["managedFields"]?.AsArray() ?? [];

@@ -168,8 +168,9 @@ internal static class ListingCommands
         CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Formats the identity that a lock's holder or waiter reported about itself. The client's own timestamp is shown
-    /// only if the node does not know the exact time of the request, as after a restart.
+    /// Formats the account, host and process that a client holding or waiting for a lock reported about itself. It adds
+    /// the request time that the client reported only if the node does not know that time exactly, for example after
+    /// the node has restarted.
     /// </summary>
     private static string? Claim(Contender contender, string format) => contender.Claim is not { } claim ? null : Shown(
         $"{claim.Account}@{claim.Host} {claim.Process} pid {claim.Pid}"

@@ -8,7 +8,10 @@ internal static class NewFile
     public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     public const UnixFileMode Public = Private | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
 
-    /// <summary>Replaces the file atomically, whatever the umask, and without following a symbolic link.</summary>
+    /// <summary>
+    /// Creates or replaces the file atomically. The file gets the given mode regardless of the umask. A symbolic link
+    /// at the path is not followed.
+    /// </summary>
     public static void Write(string path, string text, UnixFileMode mode)
     {
         var temporary = $"{path}.new";

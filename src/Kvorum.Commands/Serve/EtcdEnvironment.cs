@@ -10,8 +10,9 @@ internal static class EtcdEnvironment
     public const string Prefix = "ETCD_";
 
     /// <summary>
-    /// The container image and the systemd unit set this variable to the same path as KVORUM_DATA_DIR. Equal values
-    /// show that the path is only a default, which a settings file or ETCD_DATA_DIR may override.
+    /// The variable that marks the data directory as only a default. The container image and the systemd unit set it to
+    /// the same path as KVORUM_DATA_DIR. While the two are equal, a settings file or ETCD_DATA_DIR may override that
+    /// path.
     /// </summary>
     public const string ImageDirectory = "KVORUM_IMAGE_DATA_DIR";
 
@@ -86,8 +87,9 @@ internal static class EtcdEnvironment
     }
 
     /// <summary>
-    /// Drops the identity settings (name, directories, initial cluster) that come from flags or variables instead of
-    /// etcd's configuration file. etcd also ignores flags and variables when it has a file.
+    /// Ignores the node's name, directories and initial cluster settings if they are given only by flags or variables,
+    /// and not by etcd's configuration file. This matches etcd, which ignores flags and variables when it has a
+    /// configuration file.
     /// </summary>
     public static void KeepIdentityOfFile(
         Dictionary<string, GivenSetting> given, Dictionary<string, GivenSetting> file, ICollection<string> warnings) =>
@@ -96,8 +98,8 @@ internal static class EtcdEnvironment
             "the file alone names the node and its directories, as for etcd", warnings);
 
     /// <summary>
-    /// Drops the image's default data directory in favour of a settings file or ETCD_DATA_DIR, unless it already holds
-    /// a node.
+    /// Removes the data-dir setting if it is only the container image's default, so that a settings file or
+    /// ETCD_DATA_DIR can choose the directory. The default is kept if that directory already contains a node's data.
     /// </summary>
     /// <returns>The default directory if it is kept because it holds a node; otherwise null.</returns>
     private static string? DropImageDirectory(
@@ -119,8 +121,9 @@ internal static class EtcdEnvironment
     }
 
     /// <summary>
-    /// Protects an existing node from ETCD_* variables that are meant for an etcd on the same machine. If Kvorum's own
-    /// settings select a directory with a node, variables that conflict with that node's identity are ignored.
+    /// Protects an existing node from ETCD_* variables that are meant for an etcd server on the same machine. If
+    /// Kvorum's own settings select a data directory that already holds a node, it ignores the variables that conflict
+    /// with that node's identity.
     /// </summary>
     private static void KeepExistingNode(
         Dictionary<string, GivenSetting> own, Dictionary<string, GivenSetting> given, ICollection<string> warnings,
@@ -158,8 +161,8 @@ internal static class EtcdEnvironment
     }
 
     /// <summary>
-    /// Whether an ETCD_* setting must be meant for another node. Call it only if those variables do not explicitly
-    /// select this node's data directory.
+    /// Whether a setting from the ETCD_* variables is evidently intended for a different node than the one in this data
+    /// directory. Call it only if the variables do not explicitly select this data directory.
     /// </summary>
     private static bool IsForAnotherNode(string key, ServeSettings merged) => key switch
     {
@@ -181,7 +184,10 @@ internal static class EtcdEnvironment
         }
     }
 
-    /// <summary>Parses only the identity settings; null if one is invalid, which is reported later.</summary>
+    /// <summary>
+    /// Parses only the settings listed in <c>Identity</c>, such as the name and data directory. Returns null if any is
+    /// invalid; that error is reported later.
+    /// </summary>
     private static ServeSettings? SettingsOf(Dictionary<string, GivenSetting> given)
     {
         var errors = new List<string>();

@@ -10,12 +10,15 @@ internal enum SettingOrigin
     Flag,
 }
 
-/// <summary>The text of a setting, as given.</summary>
-/// <param name="Location">The variable's name, or the file as messages show it.</param>
+/// <summary>A setting's unparsed text, and where it came from.</summary>
+/// <param name="Location">
+/// The name of the environment variable, or the file's name in the form used in messages.
+/// </param>
 internal sealed record GivenSetting(string Text, SettingOrigin Origin, string? Location = null)
 {
     /// <summary>
-    /// Whether the value comes from an etcd configuration file, which may hold numbers that Kvorum would reject.
+    /// Whether the value comes from a configuration file in etcd's format. Such a value is adapted if Kvorum would
+    /// otherwise reject it, for example a number that is out of range.
     /// </summary>
     public bool IsFromEtcdFile { get; init; }
 

@@ -6,7 +6,10 @@ namespace Kvorum.Commands.Transactions;
 internal static class TxnSyntax
 {
     /// <param name="before">The input up to the error.</param>
-    /// <param name="hint">Added to the message for stdin, but not to the one that the shell shows.</param>
+    /// <param name="hint">
+    /// Extra text for the exception's message, which is shown for input from stdin. The interactive shell shows
+    /// <c>Problem</c> instead, which omits the hint.
+    /// </param>
     public static UsageException SyntaxError(ReadOnlySpan<char> before, string expected, string found, string hint = "")
     {
         var line = before.Count('\n') + 1;

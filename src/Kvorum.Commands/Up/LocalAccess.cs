@@ -47,8 +47,8 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
     });
 
     /// <summary>
-    /// Enables authentication if it is off. Until then, a new cluster's nodes refuse all other clients. It runs at
-    /// every start, in case the first start was interrupted.
+    /// Enables authentication if it is off. Until that is done, the nodes of a new cluster refuse all other clients.
+    /// This runs at every start, in case the first start was interrupted before enabling it.
     /// </summary>
     public async Task SecureAsync(KvorumClient client, IEnumerable<LocalNode> nodes)
     {

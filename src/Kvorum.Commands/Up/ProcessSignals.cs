@@ -34,8 +34,8 @@ internal static partial class ProcessSignals
     {
         if (OperatingSystem.IsWindows())
         {
-            // Add the child to the job, so that Windows kills it when this process exits. While suspended, it cannot
-            // notice that its stdin has closed.
+            // Add the child to the job object, so that Windows kills the child when this process exits. A running child
+            // notices that exit because its stdin closes, but a suspended child cannot.
             _ = AssignProcessToJobObject(Job.Value, process.SafeHandle);
             _ = NtSuspendProcess(process.SafeHandle);
             return;

@@ -16,8 +16,8 @@ internal sealed class EtcdCall
     private const int ValuesBeginMax = 1 << 20;
 
     /// <summary>
-    /// Random bytes, of which each key gets a different slice as its value. Identical values would flatter storage
-    /// engines that compress their data.
+    /// Random bytes from which the values are taken, at a different offset for each key. Identical values would give an
+    /// unfair advantage to storage engines that compress their data.
     /// </summary>
     private static readonly byte[] _values = KeyPreloader.Value(ValuesBeginMax + BenchSettings.ValueBytesMax);
 

@@ -113,8 +113,8 @@ internal sealed class WatchLoad(
     }
 
     /// <returns>
-    /// The number of watchers that did not receive the last put in time; 0 after the measurement, when some have
-    /// stopped listening.
+    /// The number of watchers that did not receive the last put in time. Always 0 once the measurement is over, because
+    /// some watchers have then stopped listening.
     /// </returns>
     private int WaitForAll()
     {

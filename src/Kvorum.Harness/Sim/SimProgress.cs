@@ -5,7 +5,10 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>Reports a sweep's progress on stderr: as a bar on a terminal, and otherwise as periodic lines.</summary>
+/// <summary>
+/// Reports on stderr the progress of running the simulator with many seeds: as a bar on a terminal, and otherwise as
+/// periodic lines.
+/// </summary>
 internal sealed class SimProgress : IDisposable
 {
     private static readonly TimeSpan OnTerminal = TimeSpan.FromMilliseconds(200);
@@ -84,7 +87,9 @@ internal sealed class SimProgress : IDisposable
             + $"{totals.CoverageCounts.Count} coverage points, {totals.Failures.Count} violations";
     }
 
-    /// <summary>Prints new failures while the sweep runs, and a progress line if there is no bar.</summary>
+    /// <summary>
+    /// Prints the failures found since the last call, and also a line of progress if no progress bar is shown.
+    /// </summary>
     private void ReportProgress()
     {
         var failures = _sweep.Totals.Failures;

@@ -162,8 +162,8 @@ internal sealed class ProcessCluster : IAsyncDisposable
         new("crash", $"{node.Name} exited ({node.ExitDescription}):\n{string.Join('\n', node.LogTail.TakeLast(5))}");
 
     /// <summary>
-    /// Finds an aligned block of free ports. Its first port stays bound, so that other runs skip the block even while a
-    /// node is down.
+    /// Finds a block of free ports that starts at a multiple of 10. The returned socket keeps the first port bound, so
+    /// that concurrent runs do not take the block while one of this run's nodes is down.
     /// </summary>
     private static (Socket Reservation, int Port) ReservePorts(int first)
     {

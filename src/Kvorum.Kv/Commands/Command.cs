@@ -7,7 +7,8 @@ namespace Kvorum.Kv;
 public abstract record Command
 {
     /// <summary>
-    /// Other assemblies cannot add commands, because every replica must know a command's number, encoding and effect.
+    /// Prevents other assemblies from defining commands, because every replica must know each command's kind, encoding
+    /// and effect.
     /// </summary>
     private protected Command()
     {
@@ -23,7 +24,10 @@ public abstract record Command
     /// <summary>The sender, whose permissions are checked at apply time. Required while authentication is on.</summary>
     public AuthIdentity? Identity { get; init; }
 
-    /// <summary>The flags of the body, without those of the session and the sender.</summary>
+    /// <summary>
+    /// The encoding flags that describe the command's own fields. They exclude the flags that indicate a client session
+    /// or a sender.
+    /// </summary>
     internal abstract CommandFlags BodyFlags { get; }
 
     /// <summary>The number of bytes that <see cref="WriteBody"/> writes.</summary>

@@ -1,17 +1,23 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Detects a client's compaction that fails only because a trim (an automatic compaction to free space) came first, so
-/// that the node can report success instead. It knows only the entries that this replica has applied since it started,
-/// so it is not replicated state. The client still gets the "compacted" error if the replica received the trim's effect
-/// in a snapshot, or if a retry returns the recorded result.
+/// Detects when a client's compaction fails only because a trim (an automatic compaction to free space) has already
+/// passed its revision. The node then reports success to the client.
 /// </summary>
+/// <remarks>
+/// This is not replicated state: it reflects only the entries that this replica has applied since it started. The
+/// client therefore still gets the "compacted" error if the replica received the trimmed state in a snapshot, or if the
+/// request is a retry that returns the result recorded in the client's session.
+/// </remarks>
 internal sealed class TrimHistory
 {
     private long _trimmed;
     private long _requested;
 
-    /// <summary>Whether the entry being applied is a client's compaction that a trim has already covered.</summary>
+    /// <summary>
+    /// Whether the entry being applied is a client's compaction to a revision that an automatic compaction (a trim) has
+    /// already reached, and no earlier client compaction has.
+    /// </summary>
     public bool IsAnticipated { get; set; }
 
     public void Record(Compact compact)

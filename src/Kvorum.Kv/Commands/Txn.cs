@@ -19,7 +19,8 @@ public sealed record Txn(
 
     /// <summary>The default limit on the operations and compares of all nesting levels together.</summary>
     /// <remarks>
-    /// etcd has no such limit. Without it, nesting could multiply the operations up to a command's size limit.
+    /// etcd has no such limit. Without it, nested transactions could contain as many operations as fit in the maximum
+    /// command size.
     /// </remarks>
     public const int OperationsTotalMax = 4_096;
 
@@ -60,8 +61,8 @@ public sealed record Txn(
     }
 
     /// <summary>
-    /// Whether a keys-only read at any level sorts by value, and so spends response budget on values that it does not
-    /// return.
+    /// Whether the transaction, at any nesting level, has a keys-only read that sorts by value. The values count
+    /// against the response's size limit, although they are not returned.
     /// </summary>
     internal bool SortsByOmittedValues => Any(static operation =>
         operation.Range is { KeysOnly: true, SortTarget: SortTarget.Value }

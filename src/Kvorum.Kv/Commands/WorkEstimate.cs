@@ -1,20 +1,28 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The proposing node's estimate of a command's work, in the units of <see cref="UserQuota.WorkMax"/>. It includes the
-/// tombstones that the memory engine skips, which replicas drop at different times.
+/// An estimate of how much work it takes to apply a command, in the units of <see cref="UserQuota.WorkMax"/>. The
+/// proposing node makes it. It includes the work of skipping tombstones in the in-memory engine, which differs between
+/// replicas because they drop tombstones at different times.
 /// </summary>
 public readonly struct WorkEstimate
 {
-    /// <summary>The work that depends on the stored keys. Counting stops soon after the maximum is exceeded.</summary>
+    /// <summary>
+    /// The estimated amount of work that depends on the stored keys. Counting stops soon after it exceeds the maximum
+    /// passed to <c>Of</c>.
+    /// </summary>
     public long Units { get; internal init; }
 
     /// <summary>
-    /// The part of <see cref="Units"/> for live keys in both branches, including keys that the command deletes.
+    /// The part of <see cref="Units"/> that is due to existing keys rather than tombstones. It covers both branches of
+    /// a transaction, and includes the keys that the command deletes.
     /// </summary>
     public long StoredUnits { get; internal init; }
 
-    /// <summary>Always 0, because no limit distinguishes repeated work from other work.</summary>
+    /// <summary>
+    /// The part of <c>Units</c> that is counted separately as repeated work. It is always 0, because no limit treats
+    /// such work differently.
+    /// </summary>
     public long RepeatedUnits { get; }
 
     /// <summary>Whether a command needs an estimate; otherwise its work is 0.</summary>

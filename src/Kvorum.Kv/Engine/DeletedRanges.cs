@@ -8,8 +8,8 @@ namespace Kvorum.Kv;
 internal sealed class DeletedRanges
 {
     /// <summary>
-    /// The capacity of the log of created keys. A full log is replaced by an empty one, and a scan that would need the
-    /// old log then caches nothing.
+    /// The capacity, in bytes, of the log of recently created keys. A full log is replaced by an empty one. A scan that
+    /// would need the discarded log to validate the ranges that it found does not cache them.
     /// </summary>
     public const int LogBytes = 256 * 1024;
 
@@ -40,8 +40,8 @@ internal sealed class DeletedRanges
             _log = next.TryAppend(key, revision, isCreated: true) ? next : null;
         }
 
-        // The exchange is a memory fence: either a concurrent Add sees this creation, or the loop below replaces the
-        // set and makes that Add retry.
+        // Interlocked.Exchange is a full memory barrier. So a concurrent call of Add either sees that this key was
+        // created, or has to retry because the loop below replaces _known.
         Interlocked.Exchange(ref _lastCreation, Math.Max(_lastCreation, revision));
         for (var known = _known; !TryReplace(known, known.Without(key));)
         {

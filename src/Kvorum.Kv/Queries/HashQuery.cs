@@ -8,8 +8,9 @@ namespace Kvorum.Kv;
 public sealed record HashQuery(long AtRevision)
 {
     /// <summary>
-    /// Whether to hash the stored deltas of a list instead of each complete version, so that the work is linear in the
-    /// stored bytes. Such hashes are comparable only between engines that store the same deltas.
+    /// For a value that was built by appends, whether to hash only the stored delta of each version instead of its
+    /// complete value. This keeps the work linear in the stored bytes, but the hashes can be compared only between
+    /// engines that store the same deltas.
     /// </summary>
     public bool HashesDeltas { get; init; }
 
@@ -32,8 +33,8 @@ public sealed record HashQuery(long AtRevision)
     }
 
     /// <summary>
-    /// Hashes each key's rows above the compacted revision, and its newest row at or below it unless that is a
-    /// tombstone.
+    /// Hashes the versions of each key that are still readable after compaction. These are all versions after the
+    /// compacted revision, plus the latest version at or before that revision unless it is a tombstone.
     /// </summary>
     private struct Visitor(long compacted, long revision, bool hashesDeltas, CancellationToken cancel) : IRowVisitor
     {

@@ -13,10 +13,11 @@ public enum QuotaResource
     Work = 5,
 }
 
-/// <summary>The quota that refused a request.</summary>
+/// <summary>Describes the quota that a rejected request would have exceeded.</summary>
 /// <param name="Subject">The user, or the prefix with unprintable bytes as <c>\xNN</c>.</param>
 /// <param name="Use">
-/// The usage before the request. For a work quota, it is the request's own work, counted until it exceeded the limit.
+/// The usage before the request. For the quota on work per request, it is the work that this request needs, counted
+/// only until it exceeded the limit.
 /// </param>
 public sealed record QuotaExcess(QuotaResource Resource, string Subject, long Use, long Limit)
 {

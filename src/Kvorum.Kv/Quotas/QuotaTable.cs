@@ -86,7 +86,8 @@ internal sealed class QuotaTable(IEngine engine)
     }
 
     /// <summary>
-    /// Stages the changed usage. Call it before each publish, so that the stored usage matches the stored rows.
+    /// Writes the changed usage counters to the engine's pending changes. Call it before the engine publishes those
+    /// changes, so that the stored usage always matches the stored rows.
     /// </summary>
     public void StageUse()
     {

@@ -27,7 +27,8 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public int InflightBytes => (int)Share(96, 16 * MiB);
 
     /// <summary>
-    /// The limit for the log kept on disk before the newest snapshot, which is read at every startup.
+    /// The limit for the log entries that are kept on disk although the newest snapshot covers them. They are read at
+    /// every startup.
     /// </summary>
     public long TrailingLogBytes => Share(4, 256 * MiB);
 
@@ -35,8 +36,8 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long RepairBytes => Math.Max(BytesMax / 16, 4 * MiB);
 
     /// <summary>
-    /// An in-memory state up to this size stays readable while a snapshot is loaded to replace it. A larger one is
-    /// discarded first.
+    /// The size up to which an in-memory store is kept, and can still be read, while a snapshot is loaded to replace
+    /// it. A larger store is discarded before the load.
     /// </summary>
     public long ReplacedStateBytes => BytesMax / 8;
 
@@ -52,10 +53,13 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long StateBytes =>
         (QuotaBytes < long.MaxValue ? Math.Clamp(QuotaBytes, BytesMax / 2, BytesMax) : BytesMax) + (BytesMax / 16);
 
-    /// <summary>The size to which the tombstones of a large delete may grow an in-memory state.</summary>
+    /// <summary>The size that an in-memory store may reach while a large delete is adding tombstones to it.</summary>
     public long DeletingStateBytes => BytesMax / 16 * 11;
 
-    /// <summary>The size of an in-memory state at the default quota, including fragmentation.</summary>
+    /// <summary>
+    /// The memory that an in-memory engine uses, including fragmentation, when its data has reached the default storage
+    /// quota.
+    /// </summary>
     public long DefaultStateBytes => BytesMax / 16 * 9;
 
     /// <summary>The limit of one peer's send queue. Raft retransmits messages that do not fit.</summary>
@@ -73,8 +77,8 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long ResponseBytes => Math.Max(Share(12, 256 * MiB), Kv.KvMachine.ResultBytesMin);
 
     /// <summary>
-    /// The limit for the result of applying one entry. It exceeds <see cref="ResponseBytes"/>, because the rows that a
-    /// command returns may have grown between its admission and its apply.
+    /// The limit for the result of applying one entry. It is larger than <see cref="ResponseBytes"/>, because the rows
+    /// that a command returns may grow between the time the node accepts the command and the time it is applied.
     /// </summary>
     public long ResultBytes => ResponseBytes / 2 * 3;
 
@@ -99,14 +103,15 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long SessionPressureBytes => SessionBytes / 4 * 3;
 
     /// <summary>
-    /// The limit that applies separately to the buffer of recent watch events, to the events not yet routed to
-    /// watchers, and to all watchers' queues together.
+    /// The limit for each of three uses: the buffer of recent watch events, the events not yet routed to watchers, and
+    /// the total of all watchers' queues.
     /// </summary>
     public long WatchBytes => Share(128, WatchLimits.RecentBytesMax);
 
     /// <summary>
-    /// Returns the memory left for data, leases, sessions, clients and history after the fixed queues and caches.
-    /// Commands that are not in a log yet, and their results, count as client memory.
+    /// Returns the memory that remains after subtracting the fixed-size queues and caches. Data, history, leases,
+    /// sessions and clients share it. Commands that are not in a log yet, and their results, are counted in the
+    /// clients' part.
     /// </summary>
     public long SharedBytes(int peers)
     {
@@ -115,7 +120,9 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
         return BytesMax - ProgramBytes - replication - events;
     }
 
-    /// <summary>Returns these shares with the quota that applies at the given cluster version.</summary>
+    /// <summary>
+    /// Returns a copy of these limits with the storage quota that applies at the given cluster version.
+    /// </summary>
     public MemoryShares At(int clusterVersion) =>
         ReducesQuota && QuotaBytes < long.MaxValue && clusterVersion >= Kv.ClusterVersion.Unattended
             ? this with { QuotaBytes = Math.Min(QuotaBytes, DataBytes) }

@@ -10,7 +10,7 @@ public sealed class ProposalTimeline(TimeProvider time)
     /// <summary>When the proposal was appended to the leader's log or forwarded to the leader.</summary>
     public long ProposedAt { get; internal set; }
 
-    /// <summary>The leader that it was forwarded to; null on the leader itself.</summary>
+    /// <summary>The id of the leader to which the proposal was forwarded; null if this node was the leader.</summary>
     public ulong? ForwardedTo { get; internal set; }
 
     /// <summary>When this node learned the proposal's log index.</summary>

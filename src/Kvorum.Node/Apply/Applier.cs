@@ -10,16 +10,21 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class Applier
 {
-    /// <summary>The engine does one slice of maintenance per this many applied entries or changed keys.</summary>
+    /// <summary>
+    /// The applier calls the engine's <c>DoMaintenance</c> once for every this many applied entries or changed keys.
+    /// </summary>
     private const int ChangesPerMaintenance = 256;
 
     /// <summary>
-    /// The most changed keys for which maintenance is done at once, so that the work after a large delete is spread
-    /// over several batches. If more keys than this were put, their number is the limit instead.
+    /// Limits the engine maintenance before one batch to the work for this many changed keys, so that the work after a
+    /// large delete is spread over several batches. If more keys than this were put since the last maintenance, the
+    /// limit is the number of keys put.
     /// </summary>
     private const int ChangesPerTurnMax = 32 * ChangesPerMaintenance;
 
-    /// <summary>The payload bytes after which an apply batch ends while the state exceeds its memory limit.</summary>
+    /// <summary>
+    /// While the state exceeds its memory limit, a batch ends once its entries' payloads exceed this many bytes.
+    /// </summary>
     private const int ShortBatchBytes = 256 * 1024;
 
     private readonly Lock _lock = new();
@@ -116,7 +121,8 @@ internal sealed class Applier
     public ulong LastTerm => _lastApplied.Term.Value;
 
     /// <summary>
-    /// Records when the last entry was applied. Call it on the applier's thread, or before the applier starts.
+    /// Records the current time in <c>Marks</c>, together with the last applied index, the revision and the state hash.
+    /// Call it on the applier's thread, or before the applier starts.
     /// </summary>
     public void Mark(long bytes)
     {
@@ -143,8 +149,8 @@ internal sealed class Applier
     }
 
     /// <summary>
-    /// Passes a received message to <see cref="Marks"/>, which detects from it whether this node is applying entries
-    /// long after their commit. Call it on the replica's thread, before Raft handles the message.
+    /// Passes a received Raft message to <see cref="Marks"/>, which uses such messages to detect that this node applies
+    /// entries long after they were committed. Call it on the replica's thread, before Raft handles the message.
     /// </summary>
     public void OnReceived(Message message, RaftNode raft) =>
         Marks.OnReceived(message, raft.Term, raft.Leader is not null, _time.GetElapsedTime(0));
@@ -159,7 +165,9 @@ internal sealed class Applier
         }
     }
 
-    /// <summary>Queues the installation of a published snapshot, after all entries queued before it.</summary>
+    /// <summary>
+    /// Queues a stored snapshot to replace the state machine's contents, after all entries queued so far are applied.
+    /// </summary>
     public void Install(SnapshotDescriptor snapshot)
     {
         lock (_lock)
@@ -180,7 +188,9 @@ internal sealed class Applier
         }
     }
 
-    /// <summary>Queues a query of the state machine, which runs on the applier's thread in a later turn.</summary>
+    /// <summary>
+    /// Queues a query of the state machine. The applier's thread runs it later, between batches of entries.
+    /// </summary>
     public void Ask(ApplierQuery query)
     {
         lock (_lock)
@@ -225,7 +235,8 @@ internal sealed class Applier
         {
             if (IsShortOfMemory && IsStateCaptured())
             {
-                // Memory cannot be freed while a snapshot is written, so pause. The snapshot's end wakes this worker.
+                // Pause applying, because memory cannot be freed while a snapshot is being written. This worker is
+                // woken when the snapshot is finished.
                 return false;
             }
 
@@ -235,7 +246,8 @@ internal sealed class Applier
             {
                 if (hasApplied && !_next.IsEmpty)
                 {
-                    // Yield after one batch, because the workers that it woke may be waiting to run on this thread.
+                    // Return after one batch. Applying it may have woken other workers, which may be waiting to run on
+                    // this same thread.
                     return true;
                 }
 
@@ -279,8 +291,9 @@ internal sealed class Applier
     }
 
     /// <summary>
-    /// Runs engine maintenance in proportion to the applied changes. Maintenance normally runs when the applier is
-    /// idle, but under a backlog, such as the log replay at startup, compacted rows would then never be dropped.
+    /// Runs an amount of engine maintenance that is proportional to the number of applied changes. Maintenance
+    /// otherwise runs only when the applier is idle. Without this method, compacted rows would never be dropped during
+    /// a backlog, such as the log replay at startup.
     /// </summary>
     private void Maintain(int entries)
     {
@@ -432,7 +445,9 @@ internal sealed class Applier
 
     private bool TryInstallFiles()
     {
-        _machine.Engine.Flush(); // Flush first, or switching to the received files would flush while reads are blocked.
+        // Flush now. Otherwise the switch to the received files would do the flush, and reads are blocked during the
+        // switch.
+        _machine.Engine.Flush();
         return Readable.WithoutReaders(() => Receiver.TryInstall(_post));
     }
 

@@ -1,14 +1,13 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Decides when and up to which revision to compact history (etcd's auto-compaction). Only the leader proposes, but
-/// every node runs this, so that a new leader can continue the schedule.
+/// Decides when and up to which revision to compact history (etcd's auto-compaction). Only the leader proposes
+/// compactions, but every node runs this policy, so that a new leader can continue the schedule.
 /// </summary>
 /// <remarks>
-/// The target is always the newest revision that is old enough, regardless of earlier proposals. So a change of leader
-/// never compacts too early, and a lost proposal is repeated.
+/// The policy always chooses the newest revision that is old enough to discard, regardless of what was proposed before.
+/// A change of leader therefore never causes history to be compacted too early, and a lost proposal is made again.
 /// </remarks>
-/// <param name="ageTicks">The age up to which history is kept; null for no retention by age.</param>
 /// <param name="revisions">The number of recent revisions to keep; null for no retention by count.</param>
 internal sealed class AutoCompactionPolicy(long? ageTicks, long? revisions, long ticksPerSecond)
 {
@@ -22,7 +21,8 @@ internal sealed class AutoCompactionPolicy(long? ageTicks, long? revisions, long
     private readonly Queue<(long Tick, long Revision)> _samples = new();
 
     /// <summary>
-    /// The interval between compactions: the retention age but at most an hour, or 5 min for retention by count.
+    /// The interval between compactions. With retention by age, it is that age, but at most one hour. With retention by
+    /// number of revisions, it is five minutes.
     /// </summary>
     private readonly long _roundTicks = ageTicks is { } age
         ? Math.Min(age, AgeRoundSeconds * ticksPerSecond)
@@ -59,7 +59,7 @@ internal sealed class AutoCompactionPolicy(long? ageTicks, long? revisions, long
         }
         else
         {
-            _oldEnough = revision - revisions!.Value; // Without an age, the number of revisions is set.
+            _oldEnough = revision - revisions!.Value; // Not null: if no retention age is set, a number of revisions is.
         }
 
         if (now >= _nextRound && _oldEnough > 0)

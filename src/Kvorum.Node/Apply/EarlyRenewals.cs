@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Finds committed lease renewals that are queued behind a slow apply and certain to succeed, so that they can be
-/// acknowledged early. A client abandons a lease if a renewal gets no response within its TTL. Shared by the replica
-/// and the applier.
+/// Finds committed lease renewals that are waiting behind a slow entry and are certain to succeed, so that the node can
+/// acknowledge them before they are applied. This matters because a client gives up a lease if a renewal gets no
+/// response within the TTL. Both the replica's thread and the applier's thread use this class.
 /// </summary>
 /// <remarks>
 /// A renewal is certain to succeed if a grant or renewal of the same lease by the same user has been applied, and no
@@ -22,19 +22,24 @@ internal sealed class EarlyRenewals
 
     private readonly Lock _lock = new();
 
-    /// <summary>The leases that can be renewed early, as of the last applied entry.</summary>
+    /// <summary>
+    /// The leases whose renewals may be acknowledged before they are applied, as of the last applied entry.
+    /// </summary>
     private readonly Dictionary<long, Renewable> _leases = [];
 
     /// <summary>
-    /// The committed entries that may affect a renewal and are neither applied nor examined yet. The queue is bounded,
-    /// because Raft limits how many entries await applying.
+    /// The committed entries that may affect a lease renewal, and have been neither applied nor examined by
+    /// <c>TakeCertain</c>. The queue is bounded, because Raft limits the number of unapplied entries.
     /// </summary>
     private readonly Queue<LogEntry> _unexamined = new();
 
     /// <summary>For each lease, a summary of the examined but unapplied entries that affect it.</summary>
     private readonly Dictionary<long, Doubt> _doubts = [];
 
-    /// <summary>The last examined entry that may affect every lease; zero once it is applied.</summary>
+    /// <summary>
+    /// The index of the last committed entry found so far that may affect the renewal of any lease
+    /// (<c>AffectsAllLeases</c>). Zero once that entry is applied.
+    /// </summary>
     private LogIndex _barrier;
 
     public static bool IsRenewal(in LogEntry entry) =>
@@ -50,8 +55,9 @@ internal sealed class EarlyRenewals
         };
 
     /// <summary>
-    /// Whether a command of this kind may change the outcome of any renewal. The code lists the harmless kinds, so that
-    /// a newly added kind prevents early acknowledgements by default.
+    /// Returns whether a command of this kind may change the outcome of any lease's renewal, so that later renewals
+    /// cannot be acknowledged before the command is applied. The code lists the kinds that cannot, so a newly added
+    /// kind gets the safe answer, true.
     /// </summary>
     public static bool AffectsAllLeases(CommandKind kind) => kind is not (
         CommandKind.Put or CommandKind.Append or CommandKind.DeleteRange or CommandKind.Txn or CommandKind.Compact
@@ -150,7 +156,8 @@ internal sealed class EarlyRenewals
         {
             if (change.Id == 0)
             {
-                // The snapshot covers all queued entries, and the applier may skip some of them.
+                // A snapshot was loaded, so forget everything. The snapshot covers all queued entries, and the applier
+                // may skip some of them without calling OnApplied.
                 _leases.Clear();
                 _unexamined.Clear();
                 _doubts.Clear();
@@ -164,8 +171,9 @@ internal sealed class EarlyRenewals
     }
 
     /// <summary>
-    /// Whether the entry can affect a renewal's outcome. A write that names no user cannot. With authentication it is
-    /// refused, and without authentication a renewal does not depend on the lease's keys.
+    /// Whether the entry can affect the outcome of a lease renewal. A put or transaction that names no user never can.
+    /// If authentication is on, such a write is refused. If it is off, a renewal does not depend on which keys are
+    /// attached to the lease.
     /// </summary>
     private static bool IsRelevant(in LogEntry entry) => entry.Kind is EntryKind.Command
         && (CommandKind)entry.Payload.Span[KindAt] switch
@@ -237,13 +245,16 @@ internal sealed class EarlyRenewals
         _doubts.TryGetValue(id, out var doubt) && (doubt.Except is null || doubt.Except != sender);
 
     /// <param name="Sender">The sender of the last grant or renewal.</param>
-    /// <param name="IsPermitted">Whether no other sender has attached a key since the last grant or renewal.</param>
+    /// <param name="IsPermitted">
+    /// True if <c>Sender</c> is still known to have permission to renew the lease, because no other user has attached a
+    /// key to it since the last grant or renewal.
+    /// </param>
     private readonly record struct Renewable(long TtlSeconds, AuthIdentity? Sender, bool IsPermitted);
 
     /// <param name="Last">The last entry that affects the lease.</param>
     /// <param name="Except">
-    /// If the unapplied entries that affect the lease only attach keys and all come from one user, that user, whose
-    /// renewals are still certain; otherwise null.
+    /// The user whose renewals of the lease are still certain to succeed, or null. It is set only if all unapplied
+    /// entries that affect the lease come from this user and only attach keys.
     /// </param>
     private readonly record struct Doubt(LogIndex Last, AuthIdentity? Except);
 }

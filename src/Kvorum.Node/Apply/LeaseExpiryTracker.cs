@@ -8,14 +8,14 @@ namespace Kvorum.Node;
 /// </summary>
 /// <remarks>
 /// <para>
-/// A lease lasts its TTL plus one election timeout, because the client counts the TTL from the response, which may come
-/// from a node that applied the renewal later than this one.
+/// A lease lasts its TTL plus one election timeout. The margin is needed because the client starts counting the TTL
+/// when it receives the response, which may come from a node that applied the renewal later than this node.
 /// </para>
 /// <para>
-/// Two rules postpone an expiry. A new leader waits one election timeout, so that clients can find it. After an outage
-/// that prevented renewals, a lease gets as much time as the outage lasted, up to its TTL. Both are limited, so that a
-/// dead client's lease eventually expires. A long apply is treated as an outage, because a client may be waiting for
-/// the response to another request before it renews.
+/// Two rules postpone an expiry. First, a new leader waits one election timeout, so that clients can find it. Second,
+/// after an outage that prevented renewals, a lease is extended by the outage's duration, up to its TTL. Both delays
+/// are limited, so that a dead client's lease eventually expires. An entry that takes long to apply counts as an
+/// outage, because a client may be waiting for the response to another request before it renews.
 /// </para>
 /// </remarks>
 /// <param name="clock">Returns the current time in ticks (<see cref="TickClock.Elapsed"/>).</param>
@@ -28,7 +28,8 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
     internal const int ExtensionsMax = 2;
 
     /// <summary>
-    /// A new leader's grace period does not apply to a lease that is overdue by this many election timeouts.
+    /// A new leader normally waits one election timeout before it expires leases. It does not wait for a lease whose
+    /// deadline passed at least this many election timeouts ago.
     /// </summary>
     private const int OverdueElections = 3;
 
@@ -39,8 +40,8 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
     private long _notBefore;
 
     /// <summary>
-    /// The last tick at which clients could renew. It starts in the future, so that the election after startup does not
-    /// count as an outage.
+    /// The last tick at which clients could renew their leases. Its initial value is in the future, so that the
+    /// election after startup does not count as an outage.
     /// </summary>
     private long _renewableAt = clock() + (2 * electionTicks);
     private (long End, long Ticks) _outage = (long.MinValue / 2, 0);
@@ -76,8 +77,8 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
             }
             else
             {
-                // A checkpoint (same RenewedAt as before) can only shorten the lease. It is compared with a deadline
-                // that includes any extension for an outage.
+                // If RenewedAt is unchanged, this change is a checkpoint, which may only shorten the lease. So use the
+                // earlier of the checkpoint's deadline and the current deadline, including any extension for an outage.
                 var deadline = clock() + (change.TtlSeconds * ticksPerSecond) + electionTicks;
                 var isKnown = _leases.TryGetValue(change.Id, out var lease) && lease.RenewedAt == change.RenewedAt;
                 var seconds = (int)Math.Min(change.TtlSeconds, int.MaxValue);
@@ -99,8 +100,9 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
             var now = clock();
             if (now - _renewableAt >= electionTicks)
             {
-                // Add an election timeout to the outage's length, because it began that long before it was detected. If
-                // more than that remains of an earlier outage's extension, keep that instead.
+                // Extend leases by the outage's length plus one election timeout, because the outage began that long
+                // before it was detected. If the unused part of an earlier outage's extension (owed) is longer, use
+                // that instead.
                 var owed = _outage.End + _outage.Ticks - _renewableAt;
                 _outage = (now, Math.Max(now - _renewableAt + electionTicks, owed));
             }
@@ -115,8 +117,8 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
     /// </param>
     /// <param name="expired">Receives the expiry commands to propose.</param>
     /// <param name="isStalled">
-    /// Whether applying has stalled for so long that leases will be extended once it resumes. Leases that can still be
-    /// extended then do not expire.
+    /// True if the node has not applied entries for so long that it will extend the leases when it resumes. In that
+    /// case only leases that have no extensions left are expired.
     /// </param>
     public void Tick(ulong term, List<LeaseExpire> expired, bool isStalled = false)
     {
@@ -151,7 +153,8 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
                     expired.Add(new LeaseExpire(next.Id, next.RenewedAt, term));
                 }
 
-                // Check the lease again later, in case the stall ends or the proposal is lost.
+                // Check the lease again later: the proposed expiry may be lost, or, if none was proposed because
+                // applying is stalled, the stall may have ended.
                 Schedule(next.Id, lease with { Deadline = now + electionTicks });
             }
         }

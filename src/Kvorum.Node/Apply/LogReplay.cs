@@ -9,7 +9,10 @@ public sealed class LogReplay(IEngine engine)
 {
     private const int EntriesPerBatch = 256;
 
-    /// <summary>For the batch limit, a large entry counts as one additional entry per this many bytes.</summary>
+    /// <summary>
+    /// Makes large entries fill a batch sooner: towards <c>EntriesPerBatch</c>, an entry counts once, plus once for
+    /// every this many bytes of its size.
+    /// </summary>
     private const int BytesPerExtraEntry = 4096;
 
     private readonly KvMachine _machine = new(engine, new KvOptions()) { ResultBytesMax = KvMachine.ResultBytesMin };

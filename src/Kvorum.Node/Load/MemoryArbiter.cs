@@ -4,8 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Divides <see cref="MemoryShares.SharedBytes"/> by priority: stored data first, then clients, then history that no
-/// retention setting protects. Used on the replica's thread, unless stated otherwise.
+/// Divides <see cref="MemoryShares.SharedBytes"/> among its users, in this order of priority: the stored data, client
+/// connections and requests, and old revisions that no retention setting requires to be kept. Use it on the replica's
+/// thread, unless a member says otherwise.
 /// </summary>
 internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
 {
@@ -14,7 +15,10 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
     /// </summary>
     public const long HistoryBytesMin = 4 << 20;
 
-    /// <summary>The allowance for an engine's partly filled and spare chunks, regardless of its size.</summary>
+    /// <summary>
+    /// A fixed allowance for the memory chunks that an engine has allocated but not filled. It does not grow with the
+    /// amount of data.
+    /// </summary>
     private const int WasteBytesMin = 4 << 20;
 
     /// <summary>The bytes that deleting a key of typical length adds to the state.</summary>
@@ -23,12 +27,15 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
     private readonly MemoryShares _shares = options.Memory;
 
     /// <summary>
-    /// The bytes of shared memory that client connections and requests use or are about to use, as the server reports
-    /// them. Thread-safe.
+    /// How much memory client connections and requests use or are about to use, out of the memory that they share with
+    /// the store. The server sets this value. Thread-safe.
     /// </summary>
     public long ClaimedBytes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    /// <summary>The data size below which history is not trimmed.</summary>
+    /// <summary>
+    /// The store size below which history is not compacted to free memory: the size without history, plus a small
+    /// allowance for history.
+    /// </summary>
     public long KeptBytes => machine.BytesUsed - machine.Engine.HistoryBytes
         + Math.Min(HistoryBytesMin, _shares.BytesMax / 16);
 
@@ -37,7 +44,10 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
 
     public static long WithoutWaste(long engineBytes) => (engineBytes - WasteBytesMin) / 9 * 8;
 
-    /// <summary>Returns the memory available to clients now, and after history is trimmed.</summary>
+    /// <summary>
+    /// Returns the memory available to clients: <c>Free</c> is available now, and <c>Spare</c> would be available after
+    /// compacting the store's history.
+    /// </summary>
     public (long Free, long Spare) ForClients(RaftNode raft)
     {
         var engine = machine.Engine;
@@ -48,8 +58,8 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
             return (left, left);
         }
 
-        // Estimate the data that would remain after trimming. Add an eighth to KeptBytes, because trimming starts only
-        // somewhat above that size.
+        // Estimate how much data would remain after history is compacted to free memory. Add an eighth to KeptBytes,
+        // because that compaction starts only when the store is somewhat larger than KeptBytes.
         var dataBytes = raft.Leader is not null && options.TrimsHistory(machine) && !machine.IsCorrupt
             ? (KeptBytes / 8 * 9) - machine.LeaseBytes
             : engine.DataBytes;
@@ -57,7 +67,10 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
         return (bytes - WithTombstones(engine.BytesUsed), bytes - WithTombstones(packedBytes));
     }
 
-    /// <summary>Returns the memory available to an in-memory engine after the clients' share.</summary>
+    /// <summary>
+    /// Returns the memory available to an in-memory engine after subtracting what client connections and requests need
+    /// (<c>ClaimedBytes</c>).
+    /// </summary>
     public long ForEngine(RaftNode raft)
     {
         if (ClaimedBytes is not (> 0 and var claimed) || machine.Engine.KeepsRecords)

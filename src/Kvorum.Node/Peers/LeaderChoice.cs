@@ -2,8 +2,8 @@ namespace Kvorum.Node;
 
 /// <summary>Another voter that the leader could transfer leadership to.</summary>
 /// <param name="Fitness">
-/// The voter's recent report, with the second-worst sample of its stalls and round trips; null if there is no recent
-/// report.
+/// The voter's recent measurements of how well it would perform as leader; null if it has not reported any recently.
+/// For its scheduling delay and round-trip times, the second-worst recent sample is used.
 /// </param>
 /// <param name="IsCaughtUp">Whether the voter responds, may vote, and could take over without delay.</param>
 /// <param name="AckTime">The microseconds that the voter takes to acknowledge an entry.</param>
@@ -12,19 +12,23 @@ internal sealed record TransferCandidate(ulong Node, Fitness? Fitness, bool IsCa
     public int Priority => Fitness?.Priority ?? NodeOptions.LeaderPriorityDefault;
 }
 
-/// <param name="Own">The leader's value of the deciding measure: a priority, or microseconds.</param>
-/// <param name="Other">The successor's value of the deciding measure.</param>
+/// <param name="Own">
+/// The leader's value of the quantity that <c>Reason</c> refers to: a priority, or a latency in microseconds.
+/// </param>
+/// <param name="Other">The successor's value of the same quantity.</param>
 internal sealed record LeaderMove(ulong To, LeaderMoveReason Reason, long Own, long Other);
 
 /// <summary>
-/// Decides whether a leader should transfer leadership, and to which voter. It checks the disk first, then priority,
-/// then latency. It reads no clock, and times are in microseconds. DESIGN.md explains the rules.
+/// Decides whether a leader should transfer leadership, and to which voter. The possible reasons, in the order checked,
+/// are that the leader's disk is full or slow, that another voter has a higher priority, and that another voter would
+/// commit faster. The caller passes in all times, in microseconds. DESIGN.md explains the rules.
 /// </summary>
 /// <param name="timeout">The election timeout, which is the unit of every wait.</param>
 internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatency)
 {
     /// <summary>
-    /// The fixed margin, in microseconds, by which the leader's commit latency must exceed 1.5 times a successor's.
+    /// A margin in microseconds. Another voter counts as a clearly faster leader only if this leader's commit latency
+    /// exceeds 1.5 times that voter's latency plus this margin.
     /// </summary>
     private const long GainMin = 20_000;
 
@@ -59,8 +63,9 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     }
 
     /// <summary>
-    /// Tracks the health of the other voters, whatever this node's role. A voter must stay healthy for some time before
-    /// it is chosen for its priority or latency, and that time doubles whenever it becomes unhealthy again.
+    /// Tracks the health of the other voters, even while this node is not the leader. A voter must have been healthy
+    /// for some time before leadership is moved to it because of its priority or latency. The required time doubles
+    /// whenever that voter becomes unhealthy again.
     /// </summary>
     public void Observe(long now, IReadOnlyList<TransferCandidate> voters)
     {
@@ -84,7 +89,9 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
         : 1 + (2 * voter.Priority)
             + (voters.Any(other => IsClearlyFaster(CostOf(other, own, voters), CostOf(voter, own, voters))) ? 0 : 1);
 
-    /// <param name="own">The leader's fitness, with its best samples, so that noise favours keeping the leader.</param>
+    /// <param name="own">
+    /// The leader's own measurements. The best recent samples are used, so that noise does not cause a transfer.
+    /// </param>
     /// <param name="isBusy">
     /// Whether the leader's load could explain its latency. A transfer would not help then, because the load would move
     /// to the successor.
@@ -92,7 +99,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     /// <returns>The transfer to start, or null to remain leader.</returns>
     public LeaderMove? Decide(long now, Fitness own, bool isBusy, IReadOnlyList<TransferCandidate> voters)
     {
-        // Cap the elapsed time: one sample after a process pause says little about the entire pause.
+        // Limit the elapsed time. If the process was paused, the current measurements must not count for the whole
+        // pause.
         var elapsed = Math.Min(now - _decidedAt, timeout);
         _decidedAt = now;
         TransferCandidate[] ready =
@@ -104,8 +112,9 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             return null;
         }
 
-        // Double the pause if the same reason recurs, since the last transfer then failed or did not last. A slow disk
-        // is too urgent for that, and keeps the minimum pause.
+        // Pause before the next leadership transfer. Double the pause if a transfer is needed for the same reason
+        // again, because the previous transfer then failed or did not last. A slow disk is too urgent for a longer
+        // pause, and always gets the minimum.
         var (until, length) = _pauses[(int)move.Reason];
         length = move.Reason is LeaderMoveReason.SlowDisk ? PauseMin * timeout
             : Longer(length, now - until, move.Reason is LeaderMoveReason.Priority ? Confirmation : PauseMin);
@@ -120,7 +129,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
         var reason = own.IsDiskFull ? LeaderMoveReason.FullDisk : LeaderMoveReason.SlowDisk;
         var best = better.MaxBy(voter => (RankOf(voter, own, voters), -voter.AckTime));
 
-        // Every disk stalls occasionally, so require the leader's disk to be the slower one most of the time.
+        // Every disk stalls occasionally. So count time up while another voter's disk is clearly faster and down
+        // otherwise, and transfer leadership only when the count reaches its limit.
         _slowDiskFor = Math.Clamp(_slowDiskFor + (best is null ? -elapsed : elapsed), 0, DiskConfirmation * timeout);
         return best is not null && (own.IsDiskFull || _slowDiskFor == DiskConfirmation * timeout)
             ? new LeaderMove(best.Node, reason, own.Sync, best.AckTime)
@@ -130,7 +140,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     private LeaderMove? ForPriority(
         long now, Fitness own, TransferCandidate[] ready, IReadOnlyList<TransferCandidate> voters)
     {
-        // Wait after a transfer, so that its requester sees the result and a stopping predecessor has time to exit.
+        // Do not move leadership again soon after a transfer. Whoever requested that transfer should see its result,
+        // and a former leader that is shutting down needs time to exit.
         if (now - _transferredAt < TenureMin * timeout)
         {
             return null;
@@ -164,15 +175,15 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             return null;
         }
 
-        // Keep a leader that is slow right after a transfer: either an operator chose it, or being leader is what makes
-        // it slow.
+        // If this leader is slower than another voter right after a leadership transfer, postpone the next transfer.
+        // Either an operator chose this leader, or the load of being leader is what makes it slow.
         if (now - _transferredAt < Probation * timeout)
         {
             _heldUntil = now + (WaitMax * timeout);
         }
 
-        // Accumulate the time for which another voter has been faster. Busy time is subtracted at a quarter of its
-        // length, so a leader that is nearly always busy is kept.
+        // Add up the time during which another voter would have been a faster leader. While this leader is busy,
+        // subtract a quarter of the elapsed time instead, so that a leader that is nearly always busy is not replaced.
         _outdoneAt = now;
         _outdoneFor = Math.Clamp(_outdoneFor + (isBusy ? -elapsed / 4 : elapsed), 0, (Confirmation + 1) * timeout);
         return !isBusy && _outdoneFor > Confirmation * timeout && now >= _heldUntil

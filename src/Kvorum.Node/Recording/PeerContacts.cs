@@ -14,8 +14,8 @@ internal sealed class PeerContacts(
     public const string Regained = "contact-regained";
 
     /// <summary>
-    /// The silence after which contact counts as lost. It exceeds the interval between pre-votes, the only messages of
-    /// leaderless nodes.
+    /// The number of ticks without a message from a peer after which contact counts as lost. It is longer than the
+    /// interval between pre-votes, because a node without a leader sends no other messages.
     /// </summary>
     private readonly long _silentTicksMax =
         Math.Max(3L * electionTicks, 2 * TimeSpan.TicksPerSecond / tickInterval.Ticks);
@@ -36,8 +36,8 @@ internal sealed class PeerContacts(
             _contacts.Add(contact);
         }
 
-        // Only a handshake ends a disconnection, since a dead member's last messages may still arrive on its other
-        // connection.
+        // Only a new handshake marks the peer as connected again. An ordinary message does not, because a dead peer's
+        // last messages may still arrive on the second of its two connections.
         contact.IsDisconnected &= !isHandshake;
         if (contact.IsDisconnected)
         {
@@ -89,7 +89,8 @@ internal sealed class PeerContacts(
 
     private void Lose(Contact contact, long now, bool isDisconnected)
     {
-        // The peer's last message dates the failure only if further messages were expected soon after it.
+        // Use the time of the peer's last message as the time of the failure only if further messages were expected
+        // soon after that message.
         var isDated = (contact.ExpectedSince ?? now) - contact.ContactAt <= _silentTicksMax;
         var led = isDated && contact.ExpectedSince is not null ? contact.LedTerm : null;
         var who = names.Of(contact.Peer) + (led is null ? "" : $", the leader of term {led}");
@@ -125,7 +126,8 @@ internal sealed class PeerContacts(
         public long ContactAt { get; set; }
 
         /// <summary>
-        /// The tick since which a message is expected; null while the peer has no reason to send any.
+        /// The tick from which this node has been waiting for the peer's next message; null while the peer has no
+        /// reason to send any.
         /// </summary>
         public long? ExpectedSince { get; set; }
 

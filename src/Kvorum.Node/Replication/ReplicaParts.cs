@@ -11,7 +11,9 @@ internal sealed record ReplicaState(
     KvMachine Machine, Applier Applier, IWorker Worker, LeaseExpiryTracker Leases, LeaseCheckpoints Checkpoints,
     MemoryArbiter Memory);
 
-/// <summary>The queues of inputs and of requests that await a result.</summary>
+/// <summary>
+/// The parts of a replica that queue its inputs, and that track the requests still waiting for a result.
+/// </summary>
 internal sealed record ReplicaRequests(
     ReplicaInbox Inbox, Proposals Proposals, ProposalGate Gate, ReadCoordinator Reads, AdminCoordinator Admin,
     RenewalRelay Relay);

@@ -4,11 +4,13 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Raises and clears the NOSPACE alarm. The same state has a different size on each node, so each checks its own
-/// engine. The alarm is a log entry, so all nodes refuse writes from the same index on. Used on the replica's thread.
+/// Raises and clears the NOSPACE alarm. The same data takes a different amount of space on each node, so each node
+/// checks its own engine. The alarm is raised through a log entry, so all nodes start refusing writes at the same
+/// index. Use it on the replica's thread.
 /// </summary>
 /// <remarks>
-/// A restarted or lagging node passes through old states, so it acts only after confirming that it is up to date.
+/// A restarted or lagging node passes through outdated states while it applies its log. A node therefore changes an
+/// alarm only after confirming that it is up to date.
 /// </remarks>
 internal sealed class SpaceAlarm(
     NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
@@ -31,11 +33,15 @@ internal sealed class SpaceAlarm(
     /// <summary>The linearizable read that confirms that this node is up to date before it changes an alarm.</summary>
     private PendingRead? _confirmation;
 
-    /// <summary>The tick since which the node has been up to date and the condition has persisted.</summary>
+    /// <summary>
+    /// The tick at which the delay before proposing the alarm change <c>_wanted</c> began. Null until a linearizable
+    /// read has confirmed that this node is up to date.
+    /// </summary>
     private long? _since;
 
     /// <summary>
-    /// The engine's lowest size, in bytes, while the condition has persisted, and its revision at that time.
+    /// The lowest size of the engine, in bytes, seen while waiting to raise the alarm, and the engine's revision at
+    /// that time.
     /// </summary>
     private (long Bytes, long Revision) _least;
 
@@ -69,23 +75,23 @@ internal sealed class SpaceAlarm(
         }
         else if (wanted.IsRaised && (bytes < _least.Bytes || (MayReclaim && _engine.Revision == _least.Revision)))
         {
-            // The engine is still reclaiming memory, so restart the wait.
+            // The engine is still freeing space, so restart the delay before raising the alarm.
             _since = now;
             _least = (bytes, _engine.Revision);
         }
         else if (now - _since >= (wanted.IsRaised ? options.ElectionTicks
             : options.TicksOf(IsOffline(wanted.Alarm.Node) ? AbsenceMin : ClearDelay)))
         {
-            _since = null; // Start over, in case the proposal is lost.
+            _since = null; // If the proposal is lost, a later tick confirms, waits and proposes again.
             Propose(wanted, bytes);
         }
     }
 
     /// <summary>
-    /// Returns the command that clears an obsolete alarm, or null. A node clears its own alarm once it has space. A
-    /// leader also clears a removed member's alarm. If the leader has space, it clears a disconnected member's too,
-    /// since that member can raise it again. An alarm without a node id was raised by an operator, and is never cleared
-    /// here.
+    /// Returns the command that clears an obsolete out-of-space alarm, or null if there is none. A node clears its own
+    /// alarm once it has space. The leader also clears the alarm of a removed member. If the leader has space, it
+    /// clears the alarm of a disconnected member too, because that member can raise the alarm again. An alarm without a
+    /// node id was raised by an operator, and is never cleared here.
     /// </summary>
     private SetAlarm? Obsolete(RaftNode raft, bool hasSpace)
     {

@@ -4,10 +4,13 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Maps log indexes to waiting callers. The replica registers a batch before its entries can be applied, and the
-/// applier completes it. If the applied entry has the expected term, it is the caller's. Otherwise the command was
-/// overwritten (paper §5.3) and had no effect. Shared by those two threads.
+/// Tracks the proposals that are waiting for their log entries to be applied. The replica's thread registers each batch
+/// of proposals before its entries can be applied, and the applier's thread completes them.
 /// </summary>
+/// <remarks>
+/// If the entry applied at a proposal's index has the expected term, it is that proposal's entry. Otherwise another
+/// leader overwrote the entry (Raft paper §5.3), and the proposal had no effect.
+/// </remarks>
 internal sealed class PendingProposals
 {
     private readonly Lock _lock = new();
@@ -17,11 +20,12 @@ internal sealed class PendingProposals
     public int Count { get; private set; }
 
     /// <summary>
-    /// Registers callers whose commands are the consecutive entries from <paramref name="first"/> on.
+    /// Registers proposals to be completed when their entries are applied. The proposals occupy consecutive log
+    /// entries, starting at <paramref name="first"/>.
     /// </summary>
     /// <returns>
-    /// False if the first index is already applied, because the leader's response was late. The outcome is then
-    /// unknown.
+    /// False if this node has already applied the first index, because the leader's reply with that index arrived late.
+    /// The outcome of the proposals is then unknown.
     /// </returns>
     public bool TryRegister(EntryId first, ReadOnlySpan<PendingProposal> waiters)
     {
@@ -39,8 +43,8 @@ internal sealed class PendingProposals
     }
 
     /// <summary>
-    /// Completes the callers of applied entries. <paramref name="results"/> has one item for each of
-    /// <paramref name="entries"/>.
+    /// Completes the tasks that are waiting for these applied entries. <paramref name="results"/> has one item for each
+    /// of <paramref name="entries"/>.
     /// </summary>
     public void Settle(
         ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, CompletionBatcher completions)
@@ -60,8 +64,8 @@ internal sealed class PendingProposals
     }
 
     /// <summary>
-    /// Fails the callers up to <paramref name="index"/> with an unknown outcome, because a snapshot skipped their
-    /// entries.
+    /// Fails the pending proposals up to <paramref name="index"/> with an "outcome unknown" error. This node installed
+    /// a snapshot instead of applying their entries, so it does not have their results.
     /// </summary>
     public void SettleUnknown(LogIndex index, CompletionBatcher completions)
     {
@@ -78,7 +82,8 @@ internal sealed class PendingProposals
     }
 
     /// <summary>
-    /// Removes and returns an entry's waiter, which the caller must then complete; null if there is none.
+    /// Removes and returns the proposal that is waiting for this entry, or returns null if there is none. The caller
+    /// must complete the returned proposal.
     /// </summary>
     public PendingProposal? Take(EntryId entry)
     {
@@ -88,7 +93,7 @@ internal sealed class PendingProposals
         }
     }
 
-    /// <summary>Fails the waiters whose deadline has passed with an unknown outcome.</summary>
+    /// <summary>Fails each proposal whose deadline has passed, with an "outcome unknown" error.</summary>
     public void Expire(long tick, CompletionBatcher completions)
     {
         lock (_lock)
@@ -170,7 +175,8 @@ internal sealed class PendingProposals
                 var index = first.Index.Plus((ulong)_settled);
                 if (index > to || index < from)
                 {
-                    // The entry is not applied yet. It cannot precede the range, since entries are applied in order.
+                    // This proposal's entry is not applied yet. Its index cannot be below 'from', because entries are
+                    // applied in order.
                     return;
                 }
 

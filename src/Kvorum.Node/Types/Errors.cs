@@ -117,7 +117,9 @@ public sealed class MigratingException()
     public override bool IsSafeToRetry => true;
 }
 
-/// <summary>The cluster version, or a member's build, is too old for the request; nothing was changed.</summary>
+/// <summary>
+/// The request needs a newer cluster version, or a newer Kvorum release on some member. Nothing was changed.
+/// </summary>
 public sealed class ClusterVersionException(string message) : KvorumException(message)
 {
     public override bool IsSafeToRetry => true;

@@ -64,8 +64,10 @@ public static class GrpcFraming
         return true;
     }
 
-    /// <summary>Reads a message's fields.</summary>
-    /// <exception cref="GrpcException">Internal: the bytes are not a valid message of this type.</exception>
+    /// <summary>Parses a protobuf message.</summary>
+    /// <exception cref="GrpcException">
+    /// The bytes are not a valid message of this type. The status code is Internal.
+    /// </exception>
     public static TMessage Parse<TMessage>(MessageParser<TMessage> parser, in ReadOnlySequence<byte> message)
         where TMessage : IMessage<TMessage>
     {

@@ -14,25 +14,27 @@ public static class KvorumMetadata
     public const string Sequence = "kvorum-sequence";
 
     /// <summary>
-    /// A request header, set to "true" on a Range with a limit. The caller ignores the count, so the node does not scan
-    /// the rest of the range.
+    /// A request header for a Range call with a limit. The value "true" says that the caller does not need the total
+    /// number of keys, so the node can stop at the limit instead of counting the rest of the range.
     /// </summary>
     /// <remarks>
-    /// Together with <see cref="Hints"/>, it marks the request as a page of a scan, which is limited to 16 MiB.
+    /// If the request also has the <see cref="Hints"/> header, the node treats it as one page of a scan, and limits the
+    /// page to 16 MiB.
     /// </remarks>
     public const string SkipCount = "kvorum-skip-count";
 
     /// <summary>
-    /// A TTL in seconds on a Put: the key gets its own lease, and the request's lease fields are ignored. The client
-    /// sets both lease and ignore_lease, so that a server without this feature refuses the put instead of storing the
-    /// key permanently.
+    /// A request header for a Put, with a TTL in seconds. The node creates a lease just for this key, and ignores the
+    /// request's lease fields. The client nevertheless sets both <c>lease</c> and <c>ignore_lease</c>, an invalid
+    /// combination, so that a server that does not know this header rejects the put instead of storing the key
+    /// permanently.
     /// </summary>
     public const string Ttl = "kvorum-ttl";
 
     /// <summary>
-    /// A request header, set to "true" on the watch of an idle queue consumer. The node then sends no events, and ends
-    /// the watch as compacted when the consumer should read the queue again. A server without this feature sends the
-    /// events.
+    /// A request header, set to "true" on the watch of a queue consumer that is waiting for an item. The node then
+    /// sends no events. Instead, it ends the watch with a "compacted" response when the consumer should read the queue
+    /// again. A server that does not know this header sends the events as usual.
     /// </summary>
     public const string IdleConsumer = "kvorum-idle-consumer";
 
@@ -49,8 +51,8 @@ public static class KvorumMetadata
     public const string Leader = "kvorum-leader";
 
     /// <summary>
-    /// A response header of voting members: "MEMBER=TAG,..." for each member that the node knows. A member's tag
-    /// changes when its data directory is replaced.
+    /// A response header that voting members send. Its value is "MEMBER=TAG,...", with one pair for each member that
+    /// the node knows. A member's tag changes when its data directory is replaced.
     /// </summary>
     public const string Incarnations = "kvorum-incarnations";
 
@@ -60,7 +62,10 @@ public static class KvorumMetadata
     /// </summary>
     public const string Migrated = "kvorum-migrated";
 
-    /// <summary>"true" in the response to Snapshot: the file has all keys and leases, but no old revisions.</summary>
+    /// <summary>
+    /// A header of the Snapshot response. It is "true" if the file has all current keys and leases, but no old
+    /// revisions.
+    /// </summary>
     public const string OmitsHistory = "kvorum-omits-history";
 
     /// <summary>
@@ -78,8 +83,8 @@ public static class KvorumMetadata
     public const string NoEffect = "none";
 
     /// <summary>
-    /// etcd's require-leader header. It fails a call if the node knows no leader, and a stream if it has had none for a
-    /// while.
+    /// etcd's require-leader request header. With it, a call fails if the node knows no leader, and an open stream ends
+    /// once the node has had no leader for a while.
     /// </summary>
     public const string HasLeader = "hasleader";
 
@@ -92,7 +97,8 @@ public static class KvorumMetadata
     public const string UnknownSession = "kvorum: unknown session";
 
     /// <summary>
-    /// The prefix of the error text for a sequence number that is too old or was used for another request.
+    /// The prefix of the error text for a write whose session sequence number is too old, or was already used for a
+    /// different request.
     /// </summary>
     public const string SequenceRefused = "kvorum: sequence";
 

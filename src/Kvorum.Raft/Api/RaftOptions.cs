@@ -1,7 +1,7 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// The settings of one replica, which cannot change while it runs. For no limit does 0 mean unlimited.
+/// The settings of one replica, which cannot change while it runs. A limit of 0 never means "unlimited".
 /// </summary>
 public sealed record RaftOptions
 {
@@ -15,8 +15,8 @@ public sealed record RaftOptions
     public required ulong Seed { get; init; }
 
     /// <summary>
-    /// The random id of the data directory, which the membership records when it promotes this node; 0 in tests without
-    /// a host.
+    /// The random id of this node's data directory. It is recorded in the membership when this node is promoted to
+    /// voter. It is 0 in tests that run the Raft core on its own.
     /// </summary>
     public ulong Incarnation { get; init; }
 
@@ -37,14 +37,15 @@ public sealed record RaftOptions
     public int ElectionTicks { get; init; } = 100;
 
     /// <summary>
-    /// Extends <see cref="ElectionTicks"/> while the silent peer stays connected, so that an overloaded test machine
-    /// causes no election. A frozen leader is replaced that much later. In ticks, default 0.
+    /// Extra ticks that are added to <see cref="ElectionTicks"/> when a peer sends nothing but is still connected. This
+    /// prevents elections on an overloaded test machine, but delays the replacement of a frozen leader by the same
+    /// time. Default 0.
     /// </summary>
     public int ConnectedGraceTicks { get; init; }
 
     /// <summary>
-    /// Whether this replica waits one extra election timeout and starts no fast elections, so that other voters
-    /// campaign first.
+    /// Whether this replica lets other voters campaign first. If so, it waits one extra election timeout, and does not
+    /// start an election early when its connection to the leader breaks.
     /// </summary>
     public bool CampaignsLate { get; init; }
 
@@ -69,8 +70,8 @@ public sealed record RaftOptions
     public int InflightBytesMax { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>
-    /// The most payload bytes of entries that a leader has appended but not yet both applied and written to its own
-    /// disk. It rejects proposals beyond this limit. Default 64 MiB.
+    /// The maximum total payload size of a leader's outstanding entries. An entry is outstanding until the leader has
+    /// both applied it and written it to its own disk. The leader rejects proposals beyond this limit. Default 64 MiB.
     /// </summary>
     public long UncommittedBytesMax { get; init; } = 64L * 1024 * 1024;
 
@@ -146,7 +147,8 @@ public sealed record RecoveredState(
     public IReadOnlyList<Standing> Standings { get; init; } = [];
 
     /// <summary>
-    /// An index that the host knows to be committed. The first step starts applying the entries up to it.
+    /// An index that is known to be committed when the node starts. The node begins applying the entries up to this
+    /// index as soon as it handles its first input.
     /// </summary>
     public LogIndex Committed { get; init; }
 

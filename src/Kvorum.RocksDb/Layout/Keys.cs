@@ -6,57 +6,69 @@ namespace Kvorum.RocksDb;
 /// <summary>The logical tables of the database. Each is a key prefix.</summary>
 internal enum Table : byte
 {
-    /// <summary>Maps each live key to its newest row.</summary>
+    /// <summary>Maps each existing key to its latest version.</summary>
     Newest = 1,
 
-    /// <summary>Maps a key and revision to an older row or a tombstone.</summary>
+    /// <summary>Maps a key and a revision to an earlier version of that key, or to a tombstone.</summary>
     History = 2,
 
     /// <summary>
-    /// Compaction's work list. It maps the revision at which a history row becomes obsolete to that row's key.
+    /// Lists the rows of the <c>History</c> table for compaction to delete. It maps the revision at which a row becomes
+    /// obsolete to that row's key.
     /// </summary>
     Superseded = 3,
 
     /// <summary>Maps a revision to the <see cref="ChangeBlock"/> that ends there.</summary>
     Changes = 4,
 
-    /// <summary>The first of the record tables. There is one per <see cref="RecordTable"/>.</summary>
+    /// <summary>
+    /// The number of the first table for metadata records. Each <see cref="RecordTable"/> has its own table, numbered
+    /// from here.
+    /// </summary>
     Records = 16,
 
-    /// <summary>Maps a key and revision to a large value. It sorts last, so that no other scan runs into it.</summary>
+    /// <summary>
+    /// Maps a key and revision to a large value. This table sorts last, so that a scan of another table never reads its
+    /// large entries.
+    /// </summary>
     Values = 64,
 }
 
-/// <summary>What an entry of compaction's work list drops.</summary>
+/// <summary>The kind of history row that an entry of the <c>Superseded</c> table tells compaction to delete.</summary>
 internal enum Obsolete : byte
 {
     Row = 0,
 
     /// <summary>
-    /// A tombstone. It has its own kind so that its entry's key cannot collide with that of a row superseded in the
-    /// next revision.
+    /// A tombstone. It is a separate kind because the kind is part of the key in the <c>Superseded</c> table. That key
+    /// could otherwise equal the key for a row that is overwritten in the next revision.
     /// </summary>
     Tombstone = 1,
 
     /// <summary>
-    /// A list's complete value and the deltas after it. The entry holds their first and last history keys.
+    /// Several history rows of a list value: a complete version and the appended deltas that follow it. The entry in
+    /// the <c>Superseded</c> table holds the keys of the first and last of these rows.
     /// </summary>
     Chain = 2,
 
     /// <summary>
-    /// A flag for an entry that ends with the size of its rows. It is used from cluster version 5 on.
+    /// A flag which says that the <c>Superseded</c> entry ends with the total size of the rows to delete. It is used
+    /// from cluster version 5 on.
     /// </summary>
     Sized = 4,
 }
 
 /// <summary>
-/// Encodes RocksDB keys (docs/formats.md, "Engine on RocksDB"). Each consists of the generation, which increases with
-/// every snapshot load, the table, and the sort key within that table.
+/// Encodes RocksDB keys (docs/formats.md, "Engine on RocksDB"). A key has three parts: a generation number, which
+/// increases with every snapshot load; a byte for the table; and the sort key within that table.
 /// </summary>
 /// <remarks>All tables share one column family, so that every flush stores a consistent state. See DESIGN.md.</remarks>
 internal static class Keys
 {
-    /// <summary>The size of the generation and table prefix.</summary>
+    /// <summary>
+    /// The length of the prefix of a RocksDB key: four bytes for the generation, a number that increases with every
+    /// snapshot load, and one byte for the table.
+    /// </summary>
     public const int PrefixBytes = 5;
 
     /// <summary>Bytes of a revision in a key.</summary>
@@ -64,7 +76,10 @@ internal static class Keys
 
     private const int SupersededBytes = PrefixBytes + RevisionBytes + 1;
 
-    /// <summary>The key of the <see cref="EngineState"/>. It lies in generation 0, which has no rows.</summary>
+    /// <summary>
+    /// The RocksDB key under which the <see cref="EngineState"/> is stored. Its first four bytes (the generation) are
+    /// 0, which no key of user data has.
+    /// </summary>
     public static ReadOnlySpan<byte> State => [0, 0, 0, 0, (byte)'s'];
 
     /// <summary>The key of the <see cref="EngineIdentity"/>.</summary>
@@ -73,7 +88,10 @@ internal static class Keys
     /// <summary>The key of the <see cref="DataSizes"/>, which are stored from cluster version 5 on.</summary>
     public static ReadOnlySpan<byte> Sizes => [0, 0, 0, 0, (byte)'b'];
 
-    /// <summary>The first key of a generation, which is also the exclusive end of the previous one.</summary>
+    /// <summary>
+    /// Returns the lowest RocksDB key with this generation prefix (the number that increases with every snapshot load).
+    /// It is also the exclusive end of the previous generation's keys.
+    /// </summary>
     public static byte[] Generation(uint generation)
     {
         var key = new byte[4];
@@ -103,7 +121,10 @@ internal static class Keys
         return stored;
     }
 
-    /// <summary>The key of the large value that belongs to a history key.</summary>
+    /// <summary>
+    /// Converts a row's key in the <c>History</c> table to the key under which its large value is stored in the
+    /// <c>Values</c> table.
+    /// </summary>
     public static byte[] ValueOf(ReadOnlySpan<byte> history) =>
         [.. history[..(PrefixBytes - 1)], (byte)Table.Values, .. history[PrefixBytes..]];
 
@@ -163,7 +184,8 @@ internal static class Keys
     public static Revision RevisionOfHistory(ReadOnlySpan<byte> stored) => ReadRevision(stored[^RevisionBytes..]);
 
     /// <summary>
-    /// Returns the stored bounds of a range in one table. The end is exclusive, and never before the start.
+    /// Returns the RocksDB keys that bound a range of user keys within one table. The end is exclusive, and never
+    /// before the start.
     /// </summary>
     public static (byte[] Start, byte[] End) Bounds(uint generation, Table table, in KeyRange range)
     {
@@ -190,7 +212,7 @@ internal static class Keys
         return stored;
     }
 
-    /// <summary>Decodes the revision from a key of compaction's work list or of the change index.</summary>
+    /// <summary>Decodes the revision from a key of the <c>Superseded</c> or <c>Changes</c> table.</summary>
     public static Revision RevisionOf(ReadOnlySpan<byte> stored) => ReadRevision(stored[PrefixBytes..]);
 
     public static Table TableOf(ReadOnlySpan<byte> stored) => (Table)stored[PrefixBytes - 1];

@@ -11,8 +11,9 @@ namespace Kvorum.RocksDb;
 internal sealed class FileSwitch(IDisk disk, string path)
 {
     /// <summary>
-    /// The text of the marker file that commits a switch. The file has the name of the <see cref="CorruptionMarker"/>,
-    /// so that earlier releases refuse to open a mix of old and new files.
+    /// The text of the marker file whose presence commits the replacement of the database files. The file has the same
+    /// name as the <see cref="CorruptionMarker"/>, so that releases before 0.5 refuse to open a directory that may hold
+    /// a mix of old and new files.
     /// </summary>
     private const string MarkerText =
         "its files were being replaced with the leader's. Start the node once with Kvorum 0.5 "
@@ -21,12 +22,13 @@ internal sealed class FileSwitch(IDisk disk, string path)
     public string Incoming { get; } = Path.Combine(path, "incoming");
 
     /// <summary>
-    /// Whether the old state has been abandoned, so that <see cref="Finish"/> must run before the directory is opened.
+    /// Whether the replacement of the database files has been committed but not finished. If so, the old database is no
+    /// longer valid, and <see cref="Finish"/> must run before the directory is opened.
     /// </summary>
     public bool IsCommitted => disk.Exists(At(CorruptionMarker.Name)) && HasSwitchMarker();
 
     /// <summary>
-    /// Writes the marker file into the incoming directory, so that committing the switch is only a rename and needs no
+    /// Writes the marker file into the incoming directory, so that <c>Commit</c> only has to rename it and needs no
     /// disk space. The received database must be closed.
     /// </summary>
     public void Prepare()
@@ -37,7 +39,10 @@ internal sealed class FileSwitch(IDisk disk, string path)
 
     public void Commit() => MoveUp([CorruptionMarker.Name]);
 
-    /// <summary>Completes a committed switch, and otherwise does nothing.</summary>
+    /// <summary>
+    /// Finishes replacing the database files if <c>Commit</c> has been called, possibly before a crash. Otherwise it
+    /// does nothing.
+    /// </summary>
     public void Finish()
     {
         if (!IsCommitted)
@@ -45,13 +50,15 @@ internal sealed class FileSwitch(IDisk disk, string path)
             return;
         }
 
-        // Recreate the incoming directory, which a copied data directory may lack if it was empty. Then sync both
-        // directories, since a killed process may have left its last step unsynced.
+        // Create the incoming directory if it is missing: a tool that copied the data directory may have skipped it
+        // because it was empty. Then sync it and its parent, because a killed process may not have synced its last
+        // change.
         disk.CreateDirectory(Incoming);
         MoveUp([]);
 
-        // Both databases use the same file names, so delete the old files first. CURRENT moves only after that, so its
-        // location shows whether this step is done.
+        // Delete the old database's files first, because the new database uses the same file names. The new CURRENT
+        // file is moved out of the incoming directory only afterwards, so if it is still there, the deletion may be
+        // incomplete.
         if (disk.Exists(Path.Combine(Incoming, FileArchive.Current)))
         {
             foreach (var name in disk.List(path).Where(name => name != CorruptionMarker.Name))
@@ -68,7 +75,10 @@ internal sealed class FileSwitch(IDisk disk, string path)
         disk.SyncDirectory(path);
     }
 
-    /// <summary>The paths of the files that hold the state, even in the middle of a switch.</summary>
+    /// <summary>
+    /// Returns the paths of the database's files. While a committed replacement is unfinished, it includes the files
+    /// that are still in the incoming directory.
+    /// </summary>
     public IEnumerable<string> Files() =>
         (IsCommitted ? disk.List(Incoming).Select(name => Path.Combine(Incoming, name)) : [])
         .Concat(disk.List(path).Select(At)).DistinctBy(Path.GetFileName);

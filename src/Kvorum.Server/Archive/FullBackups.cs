@@ -9,8 +9,8 @@ namespace Kvorum.Server.Archive;
 internal sealed class FullBackups(ArchiveTarget target)
 {
     /// <summary>
-    /// A new full backup is due when a restore would have to read (the last full backup plus the log after it) more
-    /// than this many bytes, and more than five times that backup's size.
+    /// A threshold for the amount that a restore has to read, which is the last full backup plus the log after it. A
+    /// new full backup is due when that amount exceeds both this value and five times the last backup's size.
     /// </summary>
     private const long LogBytesMin = 256 << 20;
 
@@ -18,8 +18,9 @@ internal sealed class FullBackups(ArchiveTarget target)
     private static readonly TimeSpan PruneIntervalMax = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// The interval between checks for missing files grows by this much for each log folder. A check lists every folder
-    /// since the last full backup, and object stores charge for each listing.
+    /// The interval between checks for missing archive files is this time multiplied by the number of log folders, but
+    /// at least <c>AuditIntervalMin</c>. It grows because a check lists every folder since the last full backup, and
+    /// object stores charge for each listing.
     /// </summary>
     private static readonly TimeSpan AuditIntervalPerGroup = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan AuditIntervalMin = TimeSpan.FromSeconds(45);
@@ -38,7 +39,9 @@ internal sealed class FullBackups(ArchiveTarget target)
     /// <summary>The last backup request that was found to be done or meant for another cluster.</summary>
     private BackupRequest? _settled;
 
-    /// <summary>The full backup from which the newest changes can be restored; null if a new one is needed.</summary>
+    /// <summary>
+    /// The full backup that a restore of the latest state would start from; null if a new full backup is needed.
+    /// </summary>
     private ArchiveFile? _newest;
     private bool _isLogLong;
     private bool _isPruneDue;
@@ -98,7 +101,8 @@ internal sealed class FullBackups(ArchiveTarget target)
                 _isLogLong = false;
                 target.Progress.OnRestorable(epoch, isRestorable: true);
 
-                // Mark the request as done, unless a newer one has replaced it meanwhile and needs its own backup.
+                // Delete the request file, or write a receipt if it cannot be deleted. Do neither if the file now holds
+                // a newer request, which needs its own backup.
                 if (request is not null && BackupRequest.Read(_store, cancel) == request
                     && !target.TryDelete(BackupRequest.FileName, cancel))
                 {
@@ -131,8 +135,9 @@ internal sealed class FullBackups(ArchiveTarget target)
             || (Lineage.ReplacedBy(timeline, cancel).TryGetValue(name, out var until)
                 && asked.LastTime(cancel) <= until);
 
-        // A request with a receipt is done. But all requests of release 0.3 share one receipt name, so the receipt may
-        // be stale: if it can be deleted, treat the request as pending.
+        // A receipt file marks a request as done when the request file could not be deleted. But release 0.3 uses the
+        // same receipt name for all requests, so the receipt may be left over from an earlier request. If the receipt
+        // can be deleted, treat this request as pending.
         var receipt = $"{timeline.Name}/{request.Receipt}";
         _settled = isOurs && (!_store.Exists(receipt, cancel) || target.TryDelete(receipt, cancel)) ? null : request;
         return _settled is null ? request : null;
@@ -185,11 +190,14 @@ internal sealed class FullBackups(ArchiveTarget target)
     }
 
     /// <summary>
-    /// Whether a full backup is due. One is taken at each interval even if the store is idle, because a bucket's
-    /// lifecycle rules delete files by age. Restores also need a new one after the clock was set back by a day or by
-    /// the interval. That backup waits for a new log entry, because at the same index the old backup, with its later
-    /// timestamp, would still be considered the newest.
+    /// Whether a full backup is due. A full backup is taken at every interval even if the store is idle, because a
+    /// bucket's lifecycle rules delete files by age.
     /// </summary>
+    /// <remarks>
+    /// Restores also need a new full backup if the clock was set back by at least a day or one interval. In that case
+    /// the backup is not due until there is a new log entry: at the same log index, the old backup would still be
+    /// considered the newest, because its timestamp is later.
+    /// </remarks>
     private bool IsDue(ArchiveFile newest)
     {
         var index = target.Node.Marks.Last.Index;
@@ -217,7 +225,7 @@ internal sealed class FullBackups(ArchiveTarget target)
 
     private ArchiveFile Take(Timeline timeline, CancellationToken cancel)
     {
-        // Catching up throws under the CORRUPT alarm, so corrupt state cannot replace a good backup.
+        // CatchUp throws while the CORRUPT alarm is raised, so a backup of corrupt state cannot replace a good backup.
         target.CatchUp(cancel);
         using var capture = target.Node.CaptureAsync(cancel).GetAwaiter().GetResult();
         var state = capture.State;

@@ -1,9 +1,9 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// Runs password hashing outside the thread pool, on a quarter of the cores. Each client address is hashed to a lane,
-/// and the lanes are served round-robin, so a burst from one address delays neither other requests nor other clients'
-/// logins.
+/// Runs password hashing outside the thread pool, on a quarter of the cores. Each client address is assigned to one of
+/// several queues, called lanes, which are served round-robin. A burst of logins from one address therefore delays
+/// neither other requests nor other clients' logins.
 /// </summary>
 #pragma warning disable CA1001 // A semaphore holds no handle unless one is requested.
 internal sealed class HashQueue
@@ -19,8 +19,8 @@ internal sealed class HashQueue
     private int _waiting;
 
     /// <summary>
-    /// Whether the queue (lane) for a client address is full. An empty lane accepts one request even when the limit for
-    /// all lanes together is reached.
+    /// Whether the queue that serves this client address is full. Addresses are divided among several queues, called
+    /// lanes. An empty lane accepts one request even if the limit for all lanes together has been reached.
     /// </summary>
     private bool IsFull(uint source) => Volatile.Read(ref _waitingInLane[source % Lanes])
         >= (Volatile.Read(ref _waiting) < WaitingMax ? WaitingPerLaneMax : 1);

@@ -19,16 +19,20 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
     public UInt128 Digest { get; } = digest;
 
     /// <summary>
-    /// For a JWT, checks that a user is the account to which the token was issued, and not another with the same name.
-    /// Null if a matching name is enough.
+    /// For a JWT, a check that a given user is the account to which the token was issued, and not a different account
+    /// with the same name. Null if it is enough that the user name matches.
     /// </summary>
     public Predicate<AuthUser>? IsIssuedTo { get; init; }
 
-    /// <summary>Unix milliseconds. Expiry stops new requests, but not open streams.</summary>
+    /// <summary>
+    /// When the credentials expire, in Unix milliseconds. After that, new requests are refused, but open streams
+    /// continue.
+    /// </summary>
     public long ExpiresAt => _last.ExpiresAt;
 
     /// <summary>
-    /// A root principal for an embedding application's in-process client, whose code can read the data anyway.
+    /// Returns a root principal for the in-process client of an application that embeds the node. Root access is safe
+    /// here, because the application's code could read the data directly anyway.
     /// </summary>
     public static Principal OfApplication() =>
         new(new AuthIdentity("root", ulong.MaxValue)) { AuditName = "root (embedded)" };

@@ -5,8 +5,9 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Records which cluster owns each of a node's backups, as the ids of its data directories (docs/formats.md). Two
-/// clusters with the same settings have the same cluster id and node names, but never the same directory ids.
+/// Records which cluster each of a node's backups belongs to (docs/formats.md). A cluster is identified by the ids of
+/// its members' data directories, because two clusters with the same settings have the same cluster id and node names,
+/// but never the same directory ids.
 /// </summary>
 /// <param name="prefix">The prefix of the backups' names: NAME-CLUSTER-.</param>
 internal sealed partial class BackupOwners(string directory, string prefix)
@@ -16,8 +17,9 @@ internal sealed partial class BackupOwners(string directory, string prefix)
     private readonly string _folder = Path.Combine(directory, $".{prefix}owners");
 
     /// <summary>
-    /// Renames the owner records of release 0.4, which had their backup's name and so appeared in searches for backups.
-    /// It covers all nodes, because a former cluster's records would otherwise never be renamed.
+    /// Renames the owner files that release 0.4 wrote. Each had the same name as its backup, so a search for backup
+    /// files found it too. This renames the files of all nodes, because those of a cluster that no longer exists would
+    /// otherwise never be renamed.
     /// </summary>
     public static void RenameOldRecords(string directory)
     {
@@ -32,7 +34,8 @@ internal sealed partial class BackupOwners(string directory, string prefix)
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // The folder belongs to another user, or another node is renaming it too. Readers accept both names.
+                // The folder belongs to another user, or another node is renaming the same files. This is harmless,
+                // because both the old and the new file names are read.
             }
         }
     }
@@ -46,7 +49,9 @@ internal sealed partial class BackupOwners(string directory, string prefix)
     public void Save(string backup, IEnumerable<string> incarnations) =>
         DirectoryNote.Save(_folder, RecordOf(backup), Encoding.ASCII.GetBytes($"{string.Join(' ', incarnations)}\n"));
 
-    /// <summary>The names of the backups that have a record, whether or not they exist.</summary>
+    /// <summary>
+    /// Returns the file names of all backups whose owner is recorded, including backups that no longer exist.
+    /// </summary>
     public IEnumerable<string> Backups() => Directory.EnumerateFiles(_folder, $"*{Extension}")
         .Select(record => $"{prefix}{Path.GetFileNameWithoutExtension(record)}.db");
 
@@ -55,7 +60,10 @@ internal sealed partial class BackupOwners(string directory, string prefix)
     [GeneratedRegex(@"^\.(.+-[0-9a-f]{16}-)owners$")]
     private static partial Regex FolderName();
 
-    /// <summary>The file name of a backup's owner record, chosen to match neither *.db nor NAME-*.</summary>
+    /// <summary>
+    /// Returns the name of the file that records a backup's owner. The name matches neither *.db nor NAME-*, so that
+    /// searches for backups do not find it.
+    /// </summary>
     private string RecordOf(string backup) => Path.ChangeExtension(backup[prefix.Length..], Extension);
 
     private void RenameOldRecords()

@@ -8,7 +8,10 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class IdentityFindings(ServerOptions options, MemberMetadata metadata)
 {
-    /// <summary>The finding for <see cref="IdentityVerdict.Report"/>.</summary>
+    /// <summary>
+    /// Builds the finding for a member that runs twice, or that accepts writes in a separate cluster
+    /// (<see cref="IdentityVerdict.Report"/>).
+    /// </summary>
     public Finding Split(Respondent other)
     {
         var name = other.Name;
@@ -29,7 +32,10 @@ internal sealed class IdentityFindings(ServerOptions options, MemberMetadata met
         return finding with { Nodes = [name] };
     }
 
-    /// <summary>The finding for <see cref="IdentityVerdict.Pause"/>.</summary>
+    /// <summary>
+    /// Builds the finding for a node that serves no requests, because it runs as a single-node cluster although another
+    /// cluster lists it as a member (<see cref="IdentityVerdict.Pause"/>).
+    /// </summary>
     public Finding Paused(Respondent member) => new(
         Severity.Broken, Finding.MustJoin,
         $"{metadata.Name} serves nothing: it runs as a cluster of one, but the cluster of {member.Name} at "
@@ -41,7 +47,10 @@ internal sealed class IdentityFindings(ServerOptions options, MemberMetadata met
         Nodes = [metadata.Name],
     };
 
-    /// <summary>The finding for <see cref="IdentityVerdict.WaitForMembers"/>.</summary>
+    /// <summary>
+    /// Builds the finding for a restored node that waits for the other restored members while the old cluster is still
+    /// running (<see cref="IdentityVerdict.WaitForMembers"/>).
+    /// </summary>
     public Finding RestoreWaits(Respondent running) => new(
         Severity.Weak, "restore-waits",
         $"{metadata.Name} was restored and waits for the other members of its restore, while cluster "

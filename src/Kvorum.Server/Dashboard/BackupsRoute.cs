@@ -37,7 +37,8 @@ internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownRe
         {
             string[] key = keyPath is null ? [] : ["--archive-key-file", keyPath];
 
-            // Fall back on what a former leader archived last, in case the current leader cannot open the archive.
+            // If this node reports no newest restore point, use the newest that any node reports. The current leader
+            // may be unable to open the archive, while a former leader still knows what it archived last.
             var newest = archive.Newest ?? nodes.Select(one => one.Archive?.Newest)
                 .Where(moment => moment?.Timeline != archive.LostTimeline).MaxBy(moment => moment?.Time);
             ArchiveGap[] gaps =

@@ -45,8 +45,8 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
     }
 
     /// <summary>
-    /// Sends the node's name and cluster id, without requiring a login. A page whose token has expired can thus check
-    /// that a node belongs to its cluster before it logs in there.
+    /// Sends the node's name and cluster id, without requiring a login. A dashboard whose token has expired uses this
+    /// to check that a node belongs to the expected cluster before it logs in to that node.
     /// </summary>
     private Task GetClusterAsync(HttpContext http) => JsonResponse.SendAsync(http, Identity());
 
@@ -59,7 +59,8 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         var given = QueryOptions.Parse(target.Query, QueryFields.After);
         var recording = context.Recording;
 
-        // A position beyond the newest event comes from an earlier process whose clock was ahead, so ignore it.
+        // Ignore a requested sequence number that is beyond the newest event. Each process starts numbering its events
+        // from its clock, so such a number comes from an earlier process whose clock was ahead.
         var after = given.After is { } last && last <= recording.Newest
             ? last
             : recording.After(DashboardLimits.BeginSpan);

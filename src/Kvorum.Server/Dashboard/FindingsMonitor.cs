@@ -14,7 +14,7 @@ internal sealed class FindingsMonitor(ServerContext context, Func<NodeReport> ow
     private NodeProbeResult[] _before = [];
     private long _probedAt;
 
-    /// <summary>Diagnoses the cluster and returns the findings as an event.</summary>
+    /// <summary>Diagnoses the cluster, and returns the findings encoded as an event for the dashboard.</summary>
     public async Task<byte[]> ProbeAsync(CancellationToken cancel)
     {
         var probes = await ProbeAllAsync(withSyncs: true, cancel).ConfigureAwait(false);
@@ -57,7 +57,8 @@ internal sealed class FindingsMonitor(ServerContext context, Func<NodeReport> ow
     };
 
     /// <summary>
-    /// Whether a finding is mere advice, and not about a limit that rejects requests now or soon will.
+    /// Whether a finding has the severity Advice and is not urgent. Advice about an expiring certificate, a filling
+    /// disk or a quota is urgent, because requests are being rejected or soon will be.
     /// </summary>
     private static bool IsAdvisory(Finding finding) => finding.Severity is Severity.Advice
         && finding.Code is not ("certificate-expiring" or "disk-filling" or "quota-filling" or "quota-exceeded");

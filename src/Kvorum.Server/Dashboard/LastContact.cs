@@ -9,8 +9,8 @@ namespace Kvorum.Server.Dashboard;
 internal sealed class LastContact(string name)
 {
     /// <summary>
-    /// TCP detects a dead link within this time. If the last message arrived within this time before the disconnection,
-    /// its time is used, because it is closer to the actual failure.
+    /// The longest that TCP takes to detect a dead link. If a member's last message arrived at most this long before
+    /// the disconnection, the message's time is taken as the last contact, because it is closer to the actual failure.
     /// </summary>
     private const long DetectionMillisecondsMax = 2 * PeerLimits.UnacknowledgedMillisecondsMax;
 

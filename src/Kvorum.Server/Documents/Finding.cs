@@ -13,7 +13,7 @@ internal enum Severity
     [JsonStringEnumMemberName("weak")]
     Weak = 1,
 
-    /// <summary>Nothing is wrong yet.</summary>
+    /// <summary>A recommendation: nothing is failing yet.</summary>
     [JsonStringEnumMemberName("advice")]
     Advice = 2,
 }

@@ -6,8 +6,8 @@ namespace Kvorum.Server.Etcd;
 
 /// <summary>
 /// Ends long-running calls when the node has no leader or is impaired (for example, by a hung disk). All calls share
-/// one timer, which runs only while there are any, so an idle call uses no CPU time. The timer also notifies the calls
-/// of compactions. Thread-safe.
+/// one timer, so an idle call uses no CPU time; the timer runs only while calls are registered. The timer also notifies
+/// the calls when history has been compacted. Thread-safe.
 /// </summary>
 internal sealed class CallGuards(ServerContext context)
 {
@@ -21,21 +21,26 @@ internal sealed class CallGuards(ServerContext context)
     private long _lastTickWithLeader;
     private long _compactedRevision;
 
-    /// <summary>Monitors a call until the result is disposed.</summary>
+    /// <summary>
+    /// Monitors a call until the returned object is disposed, and ends the call if the node cannot serve it.
+    /// </summary>
     /// <param name="needsLeader">
     /// True to end the call when there is no leader; false to end it when the node is impaired.
     /// </param>
-    /// <param name="onCompacted">Runs under a lock, within an election timeout after a compaction.</param>
+    /// <param name="onCompacted">
+    /// Called, with a lock held, at most one election timeout after the store's history is compacted.
+    /// </param>
     public IDisposable Add(GrpcCall call, bool needsLeader, Action? onCompacted = null)
     {
         lock (_lock)
         {
-            // If the timer already runs, its next tick comes after less than a full period, so it is not counted.
+            // If the timer is already running, less than a full period remains until its next tick. So start this
+            // call's tick count after that tick.
             var guard = new Guard(this, call, needsLeader, _timer is null ? _ticks : _ticks + 1, onCompacted);
             var period = context.Options.ElectionTimeout;
             _guards.Add(guard);
 
-            // Do not capture this call's context, because the timer outlives it.
+            // Do not let the timer capture this call's ExecutionContext, because the timer outlives the call.
             using (ExecutionContext.SuppressFlow())
             {
                 _timer ??= context.Jobs.ClockFor(Job.StreamGuards).CreateTimer(_ => Tick(), null, period, period);

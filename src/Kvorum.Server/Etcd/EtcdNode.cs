@@ -40,17 +40,20 @@ internal sealed class EtcdNode(ServerContext context)
     }
 
     /// <summary>
-    /// If a long-running call requires a leader, ends it once none has been known for three election timeouts. A call
-    /// that begins during an election also gets that time instead of failing at once, because clients that fail over
-    /// from a dead leader treat a rejection as final. The caller disposes the result.
+    /// If a long-running call has the require-leader header, ends the call once no leader has been known for three
+    /// election timeouts. The caller disposes the result.
     /// </summary>
+    /// <remarks>
+    /// A call that begins during an election also gets three timeouts instead of failing at once. A client that is
+    /// failing over from a dead leader would treat an immediate rejection as final.
+    /// </remarks>
     public IDisposable? GuardLeaderIfAsked(GrpcCall call) =>
         call.RequiresLeader ? _guards.Add(call, needsLeader: true) : null;
 
     /// <summary>
-    /// Ends a call that waits for changes if this node becomes impaired (for example, by a hung disk) and would miss
-    /// them. The call fails with Unavailable, after which clients resume on another endpoint; they would not after a
-    /// "no leader" error. The caller disposes the result.
+    /// Ends a call that waits for changes if this node becomes impaired (for example, by a hung disk), because the call
+    /// would then miss changes. The call fails with Unavailable, so that the client resumes on another endpoint.
+    /// Clients do not resume after a "no leader" error. The caller disposes the result.
     /// </summary>
     /// <exception cref="NodeImpairedException">The node is already impaired.</exception>
     public IDisposable GuardAgainstImpairment(GrpcCall call, Action? onCompacted = null) =>
@@ -78,8 +81,8 @@ internal sealed class EtcdNode(ServerContext context)
     }
 
     /// <summary>
-    /// If the call requires a leader, waits until one is known or the call ends. Clients treat a confirmed watch as
-    /// proof that there is a leader.
+    /// If the call has the require-leader header, waits until a leader is known or the call ends. This is needed
+    /// because clients take the confirmation of such a watch as proof that the cluster has a leader.
     /// </summary>
     public async Task WaitForLeaderIfAskedAsync(GrpcCall call)
     {

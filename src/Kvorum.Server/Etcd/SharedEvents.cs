@@ -4,8 +4,9 @@ using Kvorum.Kv;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// A cache of recently sent events, so that each is encoded, and its previous value read, once for all watchers. It is
-/// keyed by reference, because all up-to-date watchers receive the same event object. Thread-safe.
+/// Caches recently sent watch events, so that encoding an event and reading its key's previous value happen once, not
+/// once per watcher. Events are looked up by reference, because all up-to-date watchers receive the same event object.
+/// Thread-safe.
 /// </summary>
 internal sealed class SharedEvents(long bytesMax)
 {

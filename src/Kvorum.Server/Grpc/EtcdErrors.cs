@@ -11,7 +11,10 @@ internal static class EtcdErrors
 {
     public const string NoLeaderText = "etcdserver: no leader";
 
-    /// <summary>etcd's Go client sends a write to another endpoint only after Unavailable with this text.</summary>
+    /// <summary>
+    /// The error text that, with status Unavailable, makes etcd's Go client retry a write on another endpoint. It does
+    /// not do so for other errors.
+    /// </summary>
     public const string RetryWriteText = "there is no connection available";
 
     private const string TooManyRequestsText = "etcdserver: too many requests";
@@ -72,8 +75,8 @@ internal static class EtcdErrors
     }
 
     /// <summary>
-    /// The error for a watch whose credentials became invalid. It fails the whole stream with Unavailable, so that
-    /// clients log in again and resume. They would treat a cancelled watcher as final.
+    /// Returns the error for a watch whose credentials have become invalid. It fails the whole stream with Unavailable,
+    /// so that clients log in again and resume. If only the watcher were cancelled, clients would not retry.
     /// </summary>
     public static GrpcException LogInAndResume(CallerRefusedException refused) =>
         new(GrpcStatusCode.Unavailable, StatusOf(refused).Detail);
@@ -93,9 +96,9 @@ internal static class EtcdErrors
     /// Maps a failure to a gRPC status, taking into account how etcd's clients react to it for this method.
     /// </summary>
     /// <remarks>
-    /// The Go client resumes a watch after Unavailable, unless the text is exactly <see cref="NoLeaderText"/>. That
-    /// text also ends the lease keep-alives of callers that require a leader (client/v3: watch.go, lease.go). So a
-    /// different text is used where the client should resume.
+    /// etcd's Go client resumes a watch after Unavailable, unless the error text is exactly <see cref="NoLeaderText"/>.
+    /// That text also makes it stop the lease keep-alives of callers that require a leader (client/v3: watch.go,
+    /// lease.go). So this method uses a different text wherever the client should resume.
     /// </remarks>
     public static (GrpcStatusCode Code, string Detail) StatusOf(
         Exception failure, Grpc.GrpcMethod method, Grpc.GrpcCall? call) => (call?.EndReason ?? failure) switch
@@ -151,8 +154,9 @@ internal static class EtcdErrors
         : call.HasLeader && method.Use is MemoryUse.Renewals;
 
     /// <summary>
-    /// The error text for an exceeded quota. Released clients match its beginning, so that must not change. Only a rate
-    /// limit is transient, so only then is etcd's "too many requests" appended.
+    /// Returns the error text for an exceeded quota. Its prefix must not change, because released clients match it.
+    /// etcd's "too many requests" text is appended only for the request rate limit, because only that error is
+    /// transient.
     /// </summary>
     private static string TextOf(QuotaExcess excess) =>
         $"kvorum: quota exceeded: {excess}"
@@ -162,7 +166,7 @@ internal static class EtcdErrors
     {
         Refusal.NoCredentials => Of(CommandStatus.UserEmpty),
 
-        // The message must end with etcd's text, by which released clients recognize the refusal.
+        // The message must end with etcd's error text, because released clients recognize this error by that text.
         Refusal.AuthRequired => Invalid($"kvorum: {KvorumMetadata.AuthRequired} {Of(CommandStatus.UserEmpty).Detail}"),
         Refusal.InvalidToken => new(GrpcStatusCode.Unauthenticated, "etcdserver: invalid auth token"),
         Refusal.WrongPassword => Invalid("etcdserver: authentication failed, invalid user ID or password"),

@@ -11,8 +11,8 @@ namespace Kvorum.Server.Grpc;
 internal static class FrameSlices
 {
     /// <summary>
-    /// Writes one frame, up to about <see cref="ServerLimits.SliceBytes"/> per iteration, and yields the size of each
-    /// slice.
+    /// Writes one gRPC frame incrementally. Each iteration writes up to about <see cref="ServerLimits.SliceBytes"/>
+    /// bytes, and yields the number of bytes written.
     /// </summary>
     public static IEnumerable<int> Write(IBufferWriter<byte> output, IMessage message, int size)
     {
@@ -24,7 +24,8 @@ internal static class FrameSlices
     }
 
     /// <summary>
-    /// Writes the messages as gRPC frames, one slice per iteration, and yields the size of each slice.
+    /// Writes the messages as gRPC frames incrementally. Each iteration writes a part of limited size, and yields the
+    /// number of bytes written.
     /// </summary>
     public static IEnumerable<int> Write(IBufferWriter<byte> output, List<OutgoingMessage> messages)
     {

@@ -24,8 +24,8 @@ internal sealed class GrpcCall : ClientRequest
 
     /// <param name="timeout">The client's timeout; null if it set none.</param>
     /// <param name="draining">
-    /// For a long-running call, a token that fires when the server stops; otherwise null. Such a call is also cancelled
-    /// by its timeout and by <see cref="End"/>.
+    /// For a long-running call, a token that is cancelled when the server stops; null for other calls. A long-running
+    /// call is also cancelled by its timeout and by <see cref="End"/>.
     /// </param>
     public GrpcCall(
         HttpContext http, TimeSpan? timeout, bool isJson, CancellationToken? draining, ServerContext context,
@@ -87,9 +87,10 @@ internal sealed class GrpcCall : ClientRequest
     }
 
     /// <summary>
-    /// Returns the status under which the finished call is counted in the metrics. A client resets the stream both when
-    /// it cancels and at its deadline, so only the elapsed time distinguishes the two. Long-running calls keep their
-    /// status.
+    /// Returns the status under which a finished call is counted in the metrics. A cancelled call is counted as timed
+    /// out if it ended close to its deadline. Only the elapsed time can show this, because a client resets the stream
+    /// in the same way when it cancels and when its deadline passes. The status of a long-running call is returned
+    /// unchanged.
     /// </summary>
     public GrpcStatusCode CountedStatus(GrpcStatusCode code)
     {
@@ -145,7 +146,7 @@ internal sealed class GrpcCall : ClientRequest
     }
 
     /// <summary>Reads <c>grpc-timeout</c>.</summary>
-    /// <exception cref="GrpcException">Internal: it is malformed.</exception>
+    /// <exception cref="GrpcException">The header is malformed. The status code is Internal.</exception>
     public static TimeSpan? TimeoutOf(HttpRequest request)
     {
         if (!request.Headers.TryGetValue(GrpcText.TimeoutHeader, out var text))

@@ -38,7 +38,8 @@ internal sealed record NodeCheckup(NodeReport? Before, NodeReport Now)
     public bool HasResponded => Now.Problem is null;
 
     /// <summary>
-    /// Whether a condition holds now and in the first probe, if that succeeded. This filters out transient states.
+    /// Whether a condition holds in both probes of the node, so that it is not just transient. If the first probe is
+    /// missing or failed, only the second is checked.
     /// </summary>
     public bool IsLasting(Func<NodeReport, bool> holds) =>
         holds(Now) && (Before is not { Problem: null } || holds(Before));
@@ -79,6 +80,7 @@ internal sealed record Checkup(IReadOnlyList<NodeCheckup> Nodes, MembersReport? 
     {
         AllSyncs = now.Syncs,
         RecentSyncs = before?.Syncs is { } then ? now.Syncs?.Since(then) : null,
-        NotReady = before?.NotReady is not null ? now.NotReady : null, // Ignore a transient failure.
+        // Report "not ready" only if both probes found it, so that a transient failure is ignored.
+        NotReady = before?.NotReady is not null ? now.NotReady : null,
     };
 }

@@ -45,7 +45,8 @@ internal static class HealthRoutes
             {
                 var checks = await checksAsync(request.RequestAborted).ConfigureAwait(false);
 
-                // A stopped node skips the later checks. If the requested one was skipped, report those that ran.
+                // If the node has stopped, the remaining checks are not run. If the requested check is among them,
+                // report the checks that did run instead.
                 var found = Array.FindAll(checks, check => check.Name == one);
                 await RespondAsync(request, one, found.Length > 0 ? found : checks).ConfigureAwait(false);
             });

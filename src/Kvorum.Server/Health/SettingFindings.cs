@@ -19,8 +19,8 @@ internal static class SettingFindings
 
     private static Finding? Latency(Checkup checkup)
     {
-        // Use the round trips that the stable leader measured. If there is none, because the latency keeps causing
-        // elections, use the older measurements of former leaders.
+        // Use the round-trip times measured by a node that was leader in both probes. There may be no such node,
+        // because high latency keeps causing elections. In that case use the older measurements of former leaders.
         var leader = checkup.Responding.FirstOrDefault(
             node => node.IsLasting(report => report.IsLeader && report.Term == node.Now.Term));
         var timeoutMs = checkup.Responding.Select(node => node.Now.ElectionTimeoutMs).Where(ms => ms > 0)

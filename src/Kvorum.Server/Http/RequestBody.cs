@@ -102,7 +102,7 @@ internal static class RequestBody
         }
         catch (Exception e) when (e is IOException or OperationCanceledException)
         {
-            // The client disconnected or was too slow. It has had time to read the response.
+            // Stop discarding: the client has disconnected, or has already had enough time to read the response.
         }
     }
 

@@ -2,7 +2,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>A response needs more memory than the node gives to one request, however idle it is.</summary>
+/// <summary>A response needs more memory than the node allows for one request, even when the node is idle.</summary>
 internal sealed class ExceedsBudgetException(long bytesMax) : KvorumException(
     $"The response exceeds this node's memory limit of {bytesMax} bytes per request. Nothing was changed; ask for "
     + "fewer keys at a time.")

@@ -16,13 +16,13 @@ internal sealed class OpenConnection(
 
     public ConnectionBuffers Buffers => buffers;
 
-    /// <summary>The cost of the connection itself.</summary>
+    /// <summary>The memory charged for the connection itself, excluding its streams and watchers.</summary>
     public long Bytes => bytes;
 
-    /// <summary>The cost of the connection including its streams and watchers.</summary>
+    /// <summary>The memory charged for the connection, including its streams and watchers.</summary>
     public long HeldBytes => bytes + Volatile.Read(ref _keptBytes);
 
-    /// <summary>Later connections have higher numbers.</summary>
+    /// <summary>The connection's sequence number. Connections that were opened later have higher numbers.</summary>
     public long Number { get; init; }
 
     /// <summary>A hash of the client's address.</summary>
@@ -31,7 +31,8 @@ internal sealed class OpenConnection(
     public Tenant Owner { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = owner;
 
     /// <summary>
-    /// Whether the connection exceeded the capacity. It is closed soon unless its owner may use the reserve.
+    /// Whether the connection was accepted although the connection limit had been reached. It is closed soon, unless a
+    /// user who may use the reserved capacity logs in on it.
     /// </summary>
     public bool IsTemporary { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
@@ -55,7 +56,8 @@ internal sealed class OpenConnection(
     }
 
     /// <summary>
-    /// Claims the connection's one exemption from the budget, which ensures that a probe or root's login gets through.
+    /// Tries to exempt a request from the memory budget. Each connection may have one exempt request at a time, so that
+    /// a health probe or root's login is served even when the budget is exhausted.
     /// </summary>
     public bool TryExemptRequest() => Interlocked.Exchange(ref _hasExemptRequest, 1) == 0;
 

@@ -5,9 +5,10 @@ namespace Kvorum.Server;
 /// Thread-safe.
 /// </summary>
 /// <remarks>
-/// The thread pool runs work in order, so Kestrel would allocate every request of a burst before the node could refuse
-/// the first. Each turn is therefore queued behind the work of the previous one. A reader waits only for the thread
-/// pool, and never for memory or for another client.
+/// The thread pool runs work in the order in which it was queued. Without this class, Kestrel would therefore allocate
+/// memory for every request of a burst before the node could refuse the first request. To prevent that, each batch of
+/// input is queued behind the work that the previous batch created. A reader waits only for the thread pool, and never
+/// for memory or for another client.
 /// </remarks>
 /// <param name="isActive">Returns whether there are enough connections to need turns.</param>
 /// <param name="schedule">Queues a turn behind the work that is already waiting.</param>
@@ -15,14 +16,14 @@ internal sealed class ReadGate(Func<bool> isActive, Action<Action> schedule)
 {
     public const int TurnBytes = 64 * 1024;
 
-    /// <summary>The minimum charged for any input, because even the shortest can start a request.</summary>
+    /// <summary>Shorter input is counted as this many bytes, because even a few bytes can start a request.</summary>
     public const int InputBytesMin = 2 * 1024;
 
     private readonly Lock _lock = new();
 
     /// <summary>
-    /// The waiting readers, at most one per connection. While the queue is not empty, the next batch is always
-    /// scheduled.
+    /// The readers that are waiting to process input, at most one per connection. Whenever the queue is not empty, a
+    /// call of <c>BeginTurn</c> is scheduled to release more of them.
     /// </summary>
     private readonly Queue<(TaskCompletionSource Turn, long Bytes)> _waiting = new();
 
@@ -46,8 +47,8 @@ internal sealed class ReadGate(Func<bool> isActive, Action<Action> schedule)
 
             var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
-            // Schedule the next batch before enqueueing, so that a failed allocation cannot leave a waiter that is
-            // never woken.
+            // Schedule BeginTurn, which wakes the waiters, before enqueueing this waiter. In the opposite order,
+            // running out of memory while scheduling would leave a waiter that is never woken.
             if (_waiting.Count == 0)
             {
                 schedule(BeginTurn);

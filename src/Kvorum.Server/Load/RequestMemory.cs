@@ -40,12 +40,13 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     public static RequestMemory Of(HttpContext http) => http.Features.GetRequiredFeature<RequestMemory>();
 
     /// <summary>
-    /// Reserves the request's fixed cost. It never waits, because a waiting request would use as much memory.
+    /// Tries to reserve the fixed amount of memory that every request needs. It never waits, because a waiting request
+    /// would itself occupy that much memory.
     /// </summary>
     public bool TryAdmit()
     {
-        // Count the headers only for a stream or when many requests are in flight. Measuring them takes time, and the
-        // headers of a few short requests do not matter.
+        // Include the size of the headers only for a stream, or when requests already use much memory. Measuring the
+        // headers takes time, and their size is negligible for a few short-lived requests.
         var headerBytes = IsStream || budget.BytesOf(use) > budget.ReserveBytes / 2 ? HeaderBytes(http.Request) : 0;
         var bytes = (IsStream ? MemoryCosts.StreamBytes : MemoryCosts.RequestBytes) + headerBytes;
         if (!budget.TryReserve(use, bytes, Tenant))
@@ -71,8 +72,11 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         return budget.Refuse(use);
     }
 
-    /// <summary>Waits for history to be trimmed, if necessary, before a stream or watcher allocates memory.</summary>
-    /// <exception cref="OverloadedException">History was not trimmed in time.</exception>
+    /// <summary>
+    /// If necessary, waits until an automatic compaction of the store's history has freed memory. Call it before a
+    /// stream or watcher allocates memory.
+    /// </summary>
+    /// <exception cref="OverloadedException">The memory was not freed in time.</exception>
     public async Task WaitForHistoryAsync(CancellationToken cancel)
     {
         if (!await budget.WaitForHistoryAsync(Tenant, budget.WaitMax, cancel).ConfigureAwait(false))
@@ -117,9 +121,10 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     }
 
     /// <summary>
-    /// Reserves memory for a body of unknown length. A body that outgrows a small reservation reserves the maximum in
-    /// one step, so that no request waits with half of a large body in memory. If the request limit has been raised,
-    /// growing beyond the default limit is a second step.
+    /// Reserves memory for a request body of unknown length. While the body is small, only the received size is
+    /// reserved. Once it is larger, the maximum body size is reserved at once, so that a request never waits for memory
+    /// while it holds half of a large body. If the size limit is configured above its default, the default is reserved
+    /// first, and the rest only if the body exceeds it.
     /// </summary>
     public ValueTask ReserveOpenBodyAsync(long received, long lengthMax, int copies)
     {
@@ -131,8 +136,11 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
 
     public void ShrinkBody(long bytes) => _body?.Shrink(bytes);
 
-    /// <summary>Reserves memory for a response that is already built, and therefore cannot wait.</summary>
-    /// <exception cref="KvorumException">It does not fit, and the request had no effect.</exception>
+    /// <summary>
+    /// Reserves memory for a response that is already built, without waiting. If the memory is not available and
+    /// <c>MustRespond</c> is set, the budget is exceeded.
+    /// </summary>
+    /// <exception cref="KvorumException">The response does not fit, and the request had no effect.</exception>
     public void RequireResponse(long bytes)
     {
         if (bytes > MemoryCosts.IncludedBytes && !Response.TryGrow(bytes))
@@ -145,7 +153,9 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     /// Reserves memory for a response that stays in the web server's buffers after its request has ended.
     /// </summary>
     /// <param name="bytes">The size of the response, including its framing.</param>
-    /// <returns>False if the request must wait until its response has been read.</returns>
+    /// <returns>
+    /// False if the response cannot stay buffered, so the request must not end until the client has read it.
+    /// </returns>
     public bool TryBufferResponse(int bytes) => bytes <= MemoryCosts.IncludedBytes
         || (bytes <= ServerLimits.SliceBytes && Connection?.Buffers.HasSpace is true && Response.TryGrow(bytes));
 
@@ -169,8 +179,8 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     }
 
     /// <summary>
-    /// Moves the body's reservation to the budget for streams, so that a call that waits for hours does not block large
-    /// writes.
+    /// Charges the body's memory to the budget for streams instead of the budget for request bodies. A call that waits
+    /// for hours then does not hold memory that large writes need.
     /// </summary>
     public void KeepBody()
     {

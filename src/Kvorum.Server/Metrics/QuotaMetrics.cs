@@ -11,8 +11,8 @@ namespace Kvorum.Server;
 internal static class QuotaMetrics
 {
     /// <summary>
-    /// The size limit of these metrics, because anyone can request them without authentication. The fullest quotas are
-    /// written first.
+    /// The maximum length of the quota metrics' text. It is limited because anyone can request metrics without
+    /// authentication. The quotas that are closest to their limits are written first.
     /// </summary>
     public const int CharactersMax = 1 << 20;
 
@@ -64,8 +64,8 @@ internal static class QuotaMetrics
         .Select(limit => new Series(quota, limit.Name, limit.Max ?? 0, used(limit.Name)));
 
     /// <summary>
-    /// Returns a quota's label value. It must be unique UTF-8, so a prefix's %, control characters and invalid bytes
-    /// become %XX.
+    /// Returns the Prometheus label value for a quota. Label values must be valid UTF-8 and distinct, so percent signs,
+    /// control characters and invalid bytes in a key prefix are escaped as %XX.
     /// </summary>
     private static string LabelOf(Quota quota)
     {

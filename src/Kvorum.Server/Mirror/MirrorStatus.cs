@@ -29,15 +29,19 @@ internal sealed record MirrorStatus(string Target)
     /// <summary>The number of completed full resynchronisations.</summary>
     public long Resynchronisations { get; init; }
 
-    /// <summary>The number of sessions that ended with an error.</summary>
+    /// <summary>The number of times that mirroring to Redis was interrupted by an error.</summary>
     public long Failures { get; init; }
 
-    /// <summary>The number of keys rewritten because other clients changed or deleted them.</summary>
+    /// <summary>
+    /// The number of keys that were written to Redis again because other Redis clients had changed or deleted them.
+    /// </summary>
     public long Repaired { get; init; }
 
-    /// <summary>The number of keys deleted because other clients created them.</summary>
+    /// <summary>The number of keys that were deleted from Redis because other Redis clients had created them.</summary>
     public long Removed { get; init; }
 
-    /// <summary>The result of the last comparison; null before the first.</summary>
+    /// <summary>
+    /// The result of the last comparison of the Redis mirror with the store; null before the first comparison.
+    /// </summary>
     public MirrorComparison? LastComparison { get; init; }
 }

@@ -56,8 +56,9 @@ internal sealed class ClientConnection : ConnectionContext
     };
 
     /// <summary>
-    /// The first request middleware: cancels HTTP/1.1 requests other than GET and HEAD on a FIN. HTTP/2 reads
-    /// continuously, and so detects a FIN itself.
+    /// The first middleware in the request pipeline. It cancels an HTTP/1.1 request other than GET or HEAD when the
+    /// client closes its side of the connection (TCP FIN). HTTP/2 does not need this, because it reads continuously and
+    /// so detects the close itself.
     /// </summary>
     public static RequestDelegate CancelOnClose(RequestDelegate next) => http =>
         HttpProtocol.IsHttp2(http.Request.Protocol) || HttpMethods.IsGet(http.Request.Method)
@@ -96,8 +97,8 @@ internal sealed class ClientConnection : ConnectionContext
         ConnectionLimits.KeepAliveProbesMax);
 
     /// <summary>
-    /// Whether the client has sent a FIN. It polls the socket, because a reader can see the end of input before the
-    /// token is cancelled.
+    /// Whether the client has closed its side of the connection (TCP FIN). It polls the socket instead of checking the
+    /// <c>ConnectionClosed</c> token, because a reader can see the end of input before that token is cancelled.
     /// </summary>
     private bool HasClientClosed()
     {

@@ -7,22 +7,24 @@ namespace Kvorum.Server;
 
 /// <summary>The peer was reached, but it refused this node or this node refused it.</summary>
 /// <param name="verdict">
-/// The peer's verdict. If this node refused the peer, it is <c>Foreign</c> for a data directory of another cluster, and
-/// otherwise null.
+/// If the peer refused this node, the verdict in the peer's handshake. If this node refused the peer, <c>Foreign</c>
+/// when the reason is a data directory of another cluster, and null for any other reason.
 /// </param>
 internal sealed class PeerRefusedException(string message, PeerVerdict? verdict = null) : Exception(message)
 {
     public PeerVerdict? Verdict { get; } = verdict;
 
-    /// <summary>The peer's full reason, including its machine-readable lines.</summary>
+    /// <summary>The complete refusal text from the peer's handshake, including its machine-readable lines.</summary>
     public string Reason { get; init; } = "";
 }
 
-/// <summary>A dialled connection after its handshake.</summary>
-/// <param name="Input">May already hold frames that followed the response.</param>
+/// <summary>An outgoing connection to a peer, whose handshake is complete.</summary>
+/// <param name="Input">
+/// The connection's reader. It may already hold frames that arrived after the handshake response.
+/// </param>
 internal sealed record DialledPeer(Socket Socket, Stream Stream, PipeReader Input, ReceivedHello Received);
 
-/// <summary>One attempt to reach a peer: the dialler's half of the handshake.</summary>
+/// <summary>Makes one attempt to connect to a peer, and performs the connecting side of the handshake.</summary>
 internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions own, PeerGate gate)
 {
     /// <summary>
@@ -111,7 +113,7 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
             throw new PeerRefusedException($"this node refused it: {PeerHandshake.ForeignText}", PeerVerdict.Foreign);
         }
 
-        // The gate may block on a disk write, so call it on another thread.
+        // Judge may block on a disk write, so call it on a thread-pool thread.
         if (await Task.Run(() => gate.Judge(received.Hello)).ConfigureAwait(false) is { } refusal)
         {
             throw new PeerRefusedException($"this node refused it: {refusal}");

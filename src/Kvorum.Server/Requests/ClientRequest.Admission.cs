@@ -7,8 +7,8 @@ namespace Kvorum.Server;
 internal partial class ClientRequest
 {
     /// <summary>
-    /// The longest that the creation of a watcher may wait for a token of the user's rate limit. The token is taken in
-    /// advance, so this also limits how many tokens a client wastes by giving up.
+    /// The longest that the creation of a watcher may wait for a token from the user's rate limiter. The token is
+    /// reserved before the wait, so this also limits how many tokens are wasted if the client gives up waiting.
     /// </summary>
     private static readonly TimeSpan WatcherWaitMax = TimeSpan.FromSeconds(1);
 
@@ -24,8 +24,8 @@ internal partial class ClientRequest
         : null;
 
     /// <summary>
-    /// Admits the request to the memory budget. Every front end calls this first. A stream is admitted later, once its
-    /// caller is known.
+    /// Reserves the request's fixed memory cost from the budget. Every protocol handler calls this first. For a stream,
+    /// the memory is reserved later, once its caller has been identified.
     /// </summary>
     /// <exception cref="OverloadedException">The memory budget is exhausted.</exception>
     public void Enter()
@@ -39,7 +39,7 @@ internal partial class ClientRequest
     }
 
     /// <summary>
-    /// Checks the access rule and the rate limit. Every front end calls this before it reads the request body.
+    /// Checks the access rule and the rate limit. Every protocol handler calls this before it reads the request body.
     /// </summary>
     /// <param name="action">The gRPC method or the route, for the audit log.</param>
     /// <exception cref="KvorumException">The access rule, the memory budget or a quota rejects the request.</exception>
@@ -76,8 +76,10 @@ internal partial class ClientRequest
     }
 
     /// <summary>Counts the creation of a watcher against the user's rate limit.</summary>
-    /// <param name="wait">How long to wait before creating the watcher, or before trying again.</param>
-    /// <returns>Null if the watcher got a slot; otherwise the exceeded quota.</returns>
+    /// <param name="wait">
+    /// How long to wait before creating the watcher or, if it was not admitted, before trying again.
+    /// </param>
+    /// <returns>Null if the watcher may be created after the wait; otherwise the exceeded quota.</returns>
     public QuotaExcess? TakeWatcherTurn(out TimeSpan wait)
     {
         var excess = TakeRate(WatcherWaitMax, out wait);
@@ -111,7 +113,7 @@ internal partial class ClientRequest
         _watchers--;
     }
 
-    /// <summary>Counts a rejected request or watcher. Every front end calls this.</summary>
+    /// <summary>Counts a rejected request or watcher. Every protocol handler calls this.</summary>
     /// <param name="failure">
     /// The cause. For an overload or a quota, the exhausted resource is logged and counted.
     /// </param>
@@ -136,8 +138,8 @@ internal partial class ClientRequest
     {
         if (!Memory.TryAdmit())
         {
-            // Opening a watch stream needs no login, so its password has not been verified yet. Verify it and try
-            // again, because an identified user may be admitted from the reserve.
+            // A watch stream can be opened without a login, so the caller's password may not have been verified yet.
+            // Verify it and try again, because an identified user may be allowed to use the memory budget's reserve.
             if (Caller is { Principal: null, HasCredentials: true })
             {
                 await Caller.CheckAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);

@@ -76,8 +76,8 @@ internal sealed class Login(RequestGate gate, RequestAuthorizer caller, IRequest
     }
 
     /// <summary>
-    /// Issues a token that is valid only on this node, for use while there is no quorum. etcd's clients log in before
-    /// every call, even one that needs no quorum, such as a backup.
+    /// Issues a token that is valid only on this node, for use while there is no quorum. This is needed because etcd's
+    /// clients log in first even for a call that needs no quorum, such as taking a backup.
     /// </summary>
     private async Task<string> LogInLocallyAsync(string name, string password)
     {

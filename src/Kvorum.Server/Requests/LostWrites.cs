@@ -4,9 +4,9 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Detects that a follower's large writes get no response although the leader is stable, as when a link drops
-/// full-sized packets. Each such write takes seconds to fail, so they are too few to show in a failure rate.
-/// Thread-safe.
+/// Detects that large writes sent through this follower get no response although the leader has not changed. This
+/// happens, for example, when a network link drops full-sized packets. A failure rate would not reveal the problem:
+/// each such write takes seconds to fail, so there are few failures. Thread-safe.
 /// </summary>
 /// <param name="waitMin">
 /// Writes that fail sooner are ignored, because they indicate a short client timeout or an election.
@@ -21,7 +21,10 @@ internal sealed class LostWrites(Func<NodeStatus> status, TimeSpan waitMin, Time
     private readonly Lock _lock = new();
     private Losses? _losses;
 
-    /// <summary>The size from which writes have failed repeatedly, without a success since; otherwise null.</summary>
+    /// <summary>
+    /// The size in bytes at which writes have repeatedly got no response, with no such write succeeding since. Null if
+    /// there is no such size.
+    /// </summary>
     public int? FailingBytes
     {
         get
@@ -56,8 +59,8 @@ internal sealed class LostWrites(Func<NodeStatus> status, TimeSpan waitMin, Time
         catch (Exception e) when (
             e is OutcomeUnknownException or OperationCanceledException && time.GetElapsedTime(startedAt) >= waitMin)
         {
-            // Count the write as lost only if this node is applying its log. Unapplied entries indicate a stall, not a
-            // loss on the way to the leader.
+            // Count the write as lost only if this node is keeping up with applying its log. Otherwise the likely cause
+            // is a stall, not a message lost on the way to the leader.
             var now = status();
             if (now.AppliedIndex >= now.LastLogIndex || now.AppliedIndex > start.LastLogIndex)
             {
@@ -68,7 +71,10 @@ internal sealed class LostWrites(Func<NodeStatus> status, TimeSpan waitMin, Time
         }
     }
 
-    /// <summary>Records a lost write. Concurrent writes count once, because a single outage fails them all.</summary>
+    /// <summary>
+    /// Records a write that got no response. Writes that overlap in time count as one failure, because a single outage
+    /// would fail them all.
+    /// </summary>
     private void Add(ulong term, int bytes, long startedAt)
     {
         lock (_lock)

@@ -3,14 +3,15 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Records when a write arrived and when its response was sent, as part of its log entry's timings (docs/formats.md,
-/// Recordings). It is active only while the node times entries for an open dashboard. Thread-safe.
+/// Records when a write request arrived and when its response was sent, and adds these times to those recorded for the
+/// write's log entry (docs/formats.md, Recordings). It is active only while an open dashboard makes the node record
+/// such times. Thread-safe.
 /// </summary>
 internal sealed class RequestTimer(Recording recording)
 {
     /// <summary>
-    /// The maximum writes timed per second. It exceeds the node's sampling rate, because whether an entry is sampled is
-    /// known only afterwards.
+    /// The maximum number of writes to time per second. This is more than the node keeps as samples, because whether a
+    /// write's log entry is sampled is known only after timing has started.
     /// </summary>
     private const int PerSecondMax = 200;
 

@@ -112,8 +112,9 @@ internal static class ListRoute
     }
 
     /// <summary>
-    /// Reserves memory for a row and then writes it, because the response buffer cannot wait for memory itself. If it
-    /// has to wait, it reserves the estimated size of the entire page.
+    /// Reserves memory for a row, and then writes the row. The reservation comes first because a write to the response
+    /// buffer cannot wait for memory. If memory is not available at once, this method waits until it can reserve the
+    /// estimated size of the entire page.
     /// </summary>
     /// <returns>The size of the key and its value in bytes.</returns>
     private static async ValueTask<int> AddItemAsync(
@@ -128,7 +129,9 @@ internal static class ListRoute
         if (heldBytes > MemoryCosts.IncludedBytes / 2 && !memory.Response.TryGrow(neededBytes))
         {
             var restBytes = Math.Min((long)rowsLeft * (rowBytes + MemoryCosts.RowBytes), RestLimits.PageBytesMax);
-            var keysBytes = memory.Response.Bytes; // The current reservation covers at least the listed keys.
+
+            // The memory reserved so far is at least the size of the keys that were listed.
+            var keysBytes = memory.Response.Bytes;
             await memory.Response.GrowAsync(
                 Math.Min(keysBytes + neededBytes + restBytes, memory.Budget.ReservationBytesMax),
                 keysBytes + heldBytes + MemoryCosts.WaiterBytes, http.RequestAborted).ConfigureAwait(false);
@@ -145,8 +148,8 @@ internal static class ListRoute
     }
 
     /// <summary>
-    /// Whether the page can take another item. Both the data and the JSON text are limited, because escaping can make
-    /// the text six times as long.
+    /// Whether another item fits in the page. The size of the JSON text is limited as well as the size of the keys and
+    /// values, because escaping can make the JSON six times as large.
     /// </summary>
     private static bool HasSpace(HttpContext http, Utf8JsonWriter json, long bytes) =>
         bytes < RestLimits.PageBytesMax && json.BytesCommitted < RequestMemory.Of(http).Budget.BytesMax / 2;
@@ -258,7 +261,9 @@ internal static class ListRoute
                 var read = await ReadRowAsync(http, row.Key, revision).ConfigureAwait(false);
                 if (read.Status is not CommandStatus.Ok && index > skipped)
                 {
-                    break; // Compacted meanwhile. The rows so far are valid, and the next page reports the error.
+                    // The revision was compacted meanwhile. Return the rows read so far; the request for the next page
+                    // gets the error.
+                    break;
                 }
 
                 ProblemWriter.Check(read.Status, read.Revision, read.CompactedRevision);

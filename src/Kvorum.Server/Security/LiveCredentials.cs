@@ -103,8 +103,8 @@ internal sealed class LiveCredentials : IDisposable
         ]));
 
     /// <summary>
-    /// Reloads the files. Each changed, valid part is applied separately, so that a bad key does not block a
-    /// revocation.
+    /// Reloads the TLS files. Each part that has changed and is valid takes effect independently of the others, so that
+    /// an invalid private key does not keep a new revocation list from being used.
     /// </summary>
     private void Reload(TimeProvider time)
     {
@@ -166,8 +166,8 @@ internal sealed class LiveCredentials : IDisposable
     }
 
     /// <summary>
-    /// Logs a problem once it has lasted for two reloads. A certificate and its key are separate files, which briefly
-    /// mismatch while they are replaced.
+    /// Logs a problem only if two consecutive reloads have found it. A certificate and its key are separate files,
+    /// which briefly do not match while they are being replaced.
     /// </summary>
     private void Report(string? problem)
     {

@@ -73,7 +73,8 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
 
     private static IEnumerable<IssuerAndSerial> EntriesOf(byte[] der)
     {
-        // Loading only validates the list, because that API cannot enumerate the entries.
+        // Call Load only to validate the list. CertificateRevocationListBuilder cannot enumerate the entries, so they
+        // are parsed below.
         _ = CertificateRevocationListBuilder.Load(der, out _, out _);
 
         // The sequences are the signature algorithm, the issuer and, unless the list is empty, the entries.

@@ -36,10 +36,13 @@ internal sealed partial record BackupSettings(string Directory, TimeSpan Interva
     public static string ResolvePath(string text, string root = "") => ResolveDirectory("backup-dir", text, root);
 
     /// <summary>
-    /// Resolves a directory setting. An ordinary path causes no disk access, so a hung mount does not block the node's
-    /// start.
+    /// Returns the full path for a directory setting. It accesses the disk only if the text looks like a mistake, so
+    /// that a hung mount does not block the node's start.
     /// </summary>
-    /// <exception cref="ArgumentException">The text looks like a mistake, and no such directory exists.</exception>
+    /// <exception cref="ArgumentException">
+    /// The text looks like something other than a path, such as "off" or a bucket address, and no directory of that
+    /// name exists.
+    /// </exception>
     public static string ResolveDirectory(string option, string text, string root)
     {
         var path = Path.GetFullPath(text.Length > 0 && UserInputPath.MistakeIn(text) is null

@@ -11,7 +11,8 @@ internal sealed class FormerFiles(ServerOptions options)
     private const string Obsolete = "obsolete.tmp";
 
     /// <summary>
-    /// The entries that make up a node's data. Certificates, audit logs and backups are not among them.
+    /// The names of the files and subdirectories that make up a node's data. Certificates, audit logs and backups are
+    /// not included.
     /// </summary>
     private static readonly string[] Data =
     [
@@ -39,8 +40,10 @@ internal sealed class FormerFiles(ServerOptions options)
         }
     }
 
-    /// <summary>Deletes data that no cluster needs. The log must be inside the data directory.</summary>
-    /// <exception cref="IOException">The node runs, or a file cannot be renamed or deleted.</exception>
+    /// <summary>
+    /// Deletes the node's data once no cluster needs it. The write-ahead log must be inside the data directory.
+    /// </summary>
+    /// <exception cref="IOException">The node is running, or a file cannot be renamed or deleted.</exception>
     public void Delete()
     {
         using var held = Lock();

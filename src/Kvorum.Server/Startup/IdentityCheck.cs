@@ -3,20 +3,27 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>Applies the <see cref="IdentityRule"/> before a node opens its directory.</summary>
+/// <summary>
+/// Checks, before a node opens its data directory, that starting it does not conflict with a running cluster or with a
+/// running copy of the node. <see cref="IdentityRule"/> makes the decisions.
+/// </summary>
 internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogger logger)
 {
     /// <summary>
-    /// How long a start waits for a duplicate of this node to respond. Only an address that drops packets takes that
-    /// long. A duplicate that does not respond in time is detected later, by the members that are connected to it.
+    /// How long a starting node waits for a response when it checks whether another process is running as the same
+    /// node. Only an address that drops packets takes that long. A duplicate that does not respond in time is detected
+    /// later, by the members that are connected to it.
     /// </summary>
     private static readonly TimeSpan DuplicateTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Uri _address = MemberUrl.OwnPeerUrl(options);
 
-    /// <summary>Describes a restored or forced node that is about to start for the first time.</summary>
+    /// <summary>
+    /// Returns the identity of a node that is about to start for the first time after a restore from a backup or after
+    /// --force-new-cluster.
+    /// </summary>
     /// <param name="recorded">
-    /// The ids in the node's <see cref="SplitRecord"/>: clusters that it must not replace.
+    /// The cluster ids in the node's <see cref="SplitRecord"/>. The node's new cluster must not replace these clusters.
     /// </param>
     public static OwnIdentity AtFirstStart(
         ServerOptions options, MemberMetadata metadata, IReadOnlyList<ulong> recorded) =>
@@ -27,13 +34,15 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
             IgnoresRunningCluster = options.IgnoresRunningCluster,
         };
 
-    /// <summary>Whether the directory comes from a backup or a forced cluster, and no node has run in it.</summary>
+    /// <summary>
+    /// Whether the data directory was prepared by a restore or by --force-new-cluster, and no node has run in it since.
+    /// </summary>
     public bool IsFirstStart(MemberMetadata metadata) =>
         metadata.Snapshot is not null && !HoldsLog(options.DataPath) && !HoldsLog(options.WalPath ?? options.DataPath);
 
     /// <summary>
-    /// Before a restored or forced node first starts, asks the members that it knows of whether their old cluster is
-    /// still running.
+    /// Checks that the old cluster is not still running, by asking the members that this node knows of. It runs before
+    /// a node's first start after a restore or after --force-new-cluster.
     /// </summary>
     /// <param name="metadata">The node's metadata in its new cluster.</param>
     /// <exception cref="IOException">The old cluster is running, and has a member at this node's address.</exception>
@@ -42,7 +51,8 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         var recorded = SplitRecord.Read(options.DataPath);
         var own = AtFirstStart(options, metadata, recorded);
 
-        // A node that was restored as one of several members is never refused here, so it contacts nobody.
+        // Contact no other nodes if this node was restored as a member of a multi-node cluster, because this check
+        // never refuses to start such a node.
         var known = own is { IsUnused: true, IgnoresRunningCluster: false }
             ? []
             : await KnownMembersAsync(metadata, cancel).ConfigureAwait(false);
@@ -53,8 +63,9 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         var verdicts = all.Select(other => (Other: other, Verdict: IdentityRule.Decide(own, other, all)))
             .Where(one => one.Verdict is not IdentityVerdict.Serve).ToArray();
 
-        // Record the clusters that were found running. A supervisor keeps retrying a refused start, and without the
-        // record a retry during an outage of such a cluster would succeed and replace it.
+        // Save the ids of the clusters that were found running. A process supervisor keeps restarting a node whose
+        // start was refused. Without this record, a restart while such a cluster is unreachable would succeed, and the
+        // node's new cluster would replace it.
         ulong[] clusters = [.. recorded.Union(verdicts.Select(one => one.Other.Cluster))];
         if (verdicts.Length > 0)
         {
@@ -107,8 +118,9 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
     }
 
     /// <summary>
-    /// Removes the node's own cluster from its <see cref="SplitRecord"/>, where a refused --force-new-cluster put it.
-    /// The node has stayed a member, and the entry could block a later --force-new-cluster.
+    /// Removes the id of the node's own cluster from its <see cref="SplitRecord"/>. The id is recorded there when a
+    /// start with --force-new-cluster is refused. The node has since remained a member of that cluster, and the record
+    /// could block a later --force-new-cluster.
     /// </summary>
     public void ForgetRefusedForce(MemberMetadata metadata)
     {
@@ -129,8 +141,9 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         && (url.IsLoopback || (url.HostNameType is not UriHostNameType.Dns && url.Host == bound.Host)));
 
     /// <summary>
-    /// Returns the members to probe for a running old cluster. The old cluster's members are included only if one had
-    /// this node's name or address; otherwise this node is an independent copy.
+    /// Returns the members to ask whether the old cluster is still running. The old cluster's own members are included
+    /// only if one of them had this node's name or address. Otherwise this node is an independent copy, and does not
+    /// replace any of them.
     /// </summary>
     private async Task<IEnumerable<ServerMember>> KnownMembersAsync(MemberMetadata metadata, CancellationToken cancel)
     {

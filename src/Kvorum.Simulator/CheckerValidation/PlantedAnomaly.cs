@@ -60,8 +60,9 @@ internal sealed record PlantedAnomaly(string Checker, string Name, string Text)
     ];
 
     /// <summary>
-    /// Appends the anomaly to a correct history on other keys. Returns null if the checker reports the right name and
-    /// blames only planted operations; otherwise describes the mistake.
+    /// Tests a checker: appends this anomaly's operations to a correct history that uses other keys, and checks the
+    /// result. Returns null if the checker reports the anomaly's name and cites only the appended operations. Otherwise
+    /// it returns a description of the checker's mistake.
     /// </summary>
     public string? FindMistake(IHistoryChecker checker, ulong seed, int beginningCount)
     {

@@ -1,13 +1,14 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Tracks which operations <see cref="LinearizabilitySearch"/> has finished or tentatively placed, and remembers the
-/// visited combinations of these two sets and the key's state.
+/// Holds two sets of operations for <see cref="LinearizabilitySearch"/>: those that the search has finished with, and
+/// those that it has at least tentatively linearized. It also remembers each visited combination of these sets and the
+/// key's state, so that the search does not explore a combination twice.
 /// </summary>
 /// <remarks>
-/// The 64-bit words of the two bit sets are interleaved in one array, and a finished operation has its bit set in both.
-/// The array therefore starts with words of all ones (old operations) and ends with words of all zeros (future
-/// operations). A visited entry stores only the words in between.
+/// The sets are bit sets whose 64-bit words are interleaved in one array, and a finished operation has its bit set in
+/// both. The array therefore starts with words of all ones (old operations) and ends with words of all zeros (future
+/// operations). To remember a combination, only the words in between are stored.
 /// </remarks>
 internal sealed class SearchMemo
 {
@@ -21,10 +22,16 @@ internal sealed class SearchMemo
         _words = new ulong[2 * ((answered + 63) / 64 + (unknown + 63) / 64)];
     }
 
-    /// <summary>Whether the operation is finished: it was taken, or no remaining operation can precede it.</summary>
+    /// <summary>
+    /// Whether the search has finished with the operation: it has been linearized, or none of the remaining operations
+    /// can come before it.
+    /// </summary>
     public bool IsOver(int bit) => IsSet(bit, 0);
 
-    /// <summary>Whether the operation is finished, or tentatively placed before a write that hides it.</summary>
+    /// <summary>
+    /// Whether the operation is finished (see <c>IsOver</c>), or has been tentatively linearized before a write that
+    /// overwrites its effect.
+    /// </summary>
     public bool IsPlaced(int bit) => IsSet(bit, 1);
 
     public void ToggleOver(int bit) => Toggle(bit, 0);
@@ -32,7 +39,8 @@ internal sealed class SearchMemo
     public void TogglePlaced(int bit) => Toggle(bit, 1);
 
     /// <summary>
-    /// Records the current sets with this state. Returns false if the combination was already visited.
+    /// Marks the current sets of finished and linearized operations, together with this state of the key, as visited.
+    /// Returns false if the search has already visited that combination.
     /// </summary>
     public bool TryVisit(int state, bool isUnobserved)
     {
@@ -64,7 +72,8 @@ internal sealed class SearchMemo
     }
 
     /// <summary>
-    /// Locates an operation's bit. Operations of unknown outcome use separate words, because most are never taken.
+    /// Returns the word and mask of an operation's bit. Operations with an unknown outcome have their own words, after
+    /// the others, because the search never linearizes most of them.
     /// </summary>
     private (int Word, ulong Mask) Position(int bit)
     {

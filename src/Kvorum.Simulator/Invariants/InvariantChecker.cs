@@ -69,7 +69,7 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
         }
     }
 
-    /// <summary>Whether a step had no effects that an invariant checks.</summary>
+    /// <summary>Whether the Raft node's output for one input contains nothing that an invariant checks.</summary>
     private static bool HasNoEffects(Effects effects) =>
         effects.Write == WriteId.None && effects.Send.Count == 0 && effects.SendAfterSync.Count == 0
         && effects.Apply.Count == 0 && effects.Reads.Count == 0 && effects.Events.Count == 0;
@@ -137,8 +137,8 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
 
     public override void PhaseBegan(SimPhase phase)
     {
-        // The liveness phase allows the healed majority a fixed time to elect a leader. Require stable leadership once
-        // about half of that time has passed.
+        // In the liveness phase, a majority of the nodes is healthy again and has a fixed time to elect a leader.
+        // Require the leadership to be stable once about half of that time has passed.
         var settles = 5L * settings.ElectionTicks * settings.TickMicroseconds + 5_000_000;
         _quiet.Begin(phase is SimPhase.Liveness ? Now + settles : long.MaxValue);
         if (phase is not SimPhase.Ended)
@@ -201,7 +201,7 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
         if (view.Last != record.Log.Last && _entries.TryFind(view.LogStart, out chain))
         {
             // The node crashed after saving a received snapshot but before resetting its log, so Raft discarded the
-            // recovered log. Reset the copy too.
+            // recovered log. Reset the checker's copy of the log too.
             record.Log.Reset(view.LogStart, chain);
         }
 
@@ -210,16 +210,18 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
     }
 
     /// <summary>
-    /// Whether a restarted node must still have its synced entries. An undamaged node must. So must a node whose disk
-    /// was damaged in a single location and that may still vote: had it lost entries, it should have detected that and
-    /// stopped voting or refused to start. Only the loss of the newest write is undetectable.
+    /// Whether a restarted node is required to still have the entries that it had synced. This is true if its disk was
+    /// not damaged. It is also true if the disk was damaged in only one place and the node may still vote, because a
+    /// node that has lost entries must detect the loss, and then stop voting or refuse to start. Only the loss of the
+    /// newest write cannot be detected.
     /// </summary>
     private static bool MustHaveKept(NodeRecord record, RecoveredState recovered) =>
         !record.IsDamaged || (record.IsDamagedOnce && recovered.MayVote);
 
     /// <summary>
-    /// Whether a received snapshot ends at a committed entry that conflicts with the durable log. The log from there on
-    /// cannot be committed, so recovery may discard it to finish the interrupted installation (paper §7).
+    /// Whether a received snapshot's last entry is committed, and the node's durable log has a different entry at that
+    /// index. The log's entries from that index on can never be committed, so recovery may discard them to finish an
+    /// interrupted snapshot installation (Raft paper §7).
     /// </summary>
     private bool IsReplacedBy(LogImage durable, EntryId start, ulong chain) =>
         start.Index > durable.Start.Index && start.Index <= durable.Last.Index
@@ -259,9 +261,9 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
 
         if (view.Commit > before.Commit)
         {
-            // Choose the membership whose quorum decided this commit. Within one step, a leader appends a requested
-            // membership change before it counts acknowledgements, so the new membership applies. It appends an
-            // automatic change afterwards, so the previous membership applies.
+            // Choose the membership whose quorum decided this commit. If the input requested a membership change, the
+            // leader appended it before counting acknowledgements, so the new membership applies. A leader appends an
+            // automatic change only after counting them, so in that case the previous membership applies.
             var isAsked = input is ChangeMembers or Receive { Message: ChangeRequest };
             OnCommitted(node, record, view, isAsked ? record.Membership : inForce);
         }
@@ -309,8 +311,9 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
         var log = record.Log;
         if (effects.LogStart is { } start)
         {
-            // Skip the check if the log already starts there. After a crash between saving a snapshot and resetting the
-            // log, the node's first step repeats the reset that was recorded at start-up.
+            // Skip the check if the log already starts at this entry. That happens after a crash between saving a
+            // snapshot and resetting the log: the checker records the reset when the node restarts, and the Raft node
+            // then requests the same reset again.
             Check("R9", log.Start == start ? null : LogKeepsCommitted.CheckReset(node, log, record.View.Commit, start));
             if (!_entries.TryFind(start, out var startChain))
             {
@@ -434,7 +437,7 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
         foreach (var peer in lead.Peers)
         {
             matches.TryGetValue(peer.Node.Value, out var before);
-            // A peer with a replaced data directory restarts at match index 0, even if it may vote.
+            // A peer's match index may go back to 0 if its data directory was replaced, even if the peer may vote.
             var mayForget = !peer.Peer.MayVote || (input is Standing standing && standing.Peer == peer.Node);
             Check("R5", MonotonicityInvariant.CheckMatch(
                 node, peer.Node.Value, before, peer.Match, peer.Next, mayForget));
@@ -447,7 +450,9 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
         Check("Q1", _limits.CheckLeader(node, lead));
     }
 
-    /// <summary>R6: checks that a peer has synced the entries which it acknowledged in the leader's term.</summary>
+    /// <summary>
+    /// Checks invariant R6: a peer has synced to disk the entries that it acknowledged in the leader's term.
+    /// </summary>
     private void CheckClaim(int node, NodeRecord leader, PeerProgress peer)
     {
         var other = RecordOf((int)peer.Node.Value);
@@ -464,7 +469,10 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
         }
     }
 
-    /// <summary>Compares a restored state with the reference replay, once both have applied the same index.</summary>
+    /// <summary>
+    /// Compares a node's restored state machine with the checker's own replay of the committed log, once both have
+    /// applied up to the same index.
+    /// </summary>
     private void CompareRestored(int node, NodeRecord record)
     {
         if (record is { IsRestored: true, Machine: { } machine } && machine.Applied == record.Applied

@@ -50,7 +50,10 @@ internal sealed class LogImage
         _count = position + 1;
     }
 
-    /// <summary>Whether an entry can be added at this index: not before the log, and without a gap.</summary>
+    /// <summary>
+    /// Whether an entry can be written at this index: the index is after <c>Start</c>, and at most one past the last
+    /// entry.
+    /// </summary>
     public bool Reaches(LogIndex index) => index > Start.Index && index <= LastIndex.Next;
 
     /// <summary>The chained hash up to an index, which must be in [start, last].</summary>
@@ -63,7 +66,8 @@ internal sealed class LogImage
         : new Term(_entries[(int)(index.Value - Start.Index.Value - 1)].Term);
 
     /// <summary>
-    /// Whether the log has the prefix with this hash. A prefix covered by the snapshot always matches.
+    /// Whether the chained hash of the log's entries up to <c>index</c> equals <c>chain</c>. Always true for an index
+    /// before <c>Start</c>, because the snapshot has replaced those entries.
     /// </summary>
     public bool Has(LogIndex index, ulong chain) =>
         index < Start.Index || (index <= LastIndex && ChainAt(index) == chain);

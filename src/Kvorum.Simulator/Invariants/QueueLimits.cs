@@ -2,7 +2,9 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Q1: a replica's queues, log memory and messages stay within their configured limits.</summary>
+/// <summary>
+/// Checks invariant Q1: a replica's queues, log memory and messages stay within their configured limits.
+/// </summary>
 internal sealed class QueueLimits(SimSettings settings)
 {
     public string? CheckLeader(int node, LeaderState lead)

@@ -3,7 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// R7: a node votes for at most one candidate per term, even across crashes. Checked on the messages it sends.
+/// Checks invariant R7: a node votes for at most one candidate per term, even across crashes. The check looks at the
+/// messages that each node sends.
 /// </summary>
 internal sealed class VoteLedger
 {
@@ -16,7 +17,7 @@ internal sealed class VoteLedger
         _ => null,
     };
 
-    /// <summary>R1: checks that a majority voted for the new leader in this term.</summary>
+    /// <summary>Checks, for invariant R1, that a majority voted for the new leader in this term.</summary>
     public string? CheckElection(int node, Term term, Membership membership) =>
         CheckSet(node, term, membership.Voters)
         ?? (membership.IsJoint ? CheckSet(node, term, membership.OutgoingVoters) : null);

@@ -9,11 +9,15 @@ public sealed record Mutant(int Number, string Bug, string Origin)
     /// <summary>Bugs numbered up to this value are in the core Raft algorithm.</summary>
     public const int RaftLast = 24;
 
-    /// <summary>The number of seeds within which the bug must be found.</summary>
+    /// <summary>
+    /// The maximum number of simulation runs, each with its own random seed, that may be needed to find the bug.
+    /// </summary>
     public int SeedsMax => Number <= RaftLast ? 2_000 : 20_000;
 }
 
-/// <summary>The seeded bugs of a build made with -p:Mutants=true; an ordinary build has none of their code.</summary>
+/// <summary>
+/// Lists the deliberate bugs that a build with -p:Mutants=true contains. An ordinary build does not include their code.
+/// </summary>
 public static class MutantCatalog
 {
     /// <summary>Whether this build has the seeded bugs in it.</summary>

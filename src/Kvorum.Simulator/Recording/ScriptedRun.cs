@@ -7,7 +7,8 @@ using Kvorum.Node;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Five simulated nodes that follow commands instead of a plan. web/recorder uses them to record the dashboard's tours.
+/// Runs five simulated nodes under the control of input commands, instead of a generated simulation plan. web/recorder
+/// uses it to record the dashboard's guided tours.
 /// </summary>
 /// <remarks>
 /// Each input line is a command and its arguments; the first is "begin SEED MUTANT ENTRIES_PER_MESSAGE". The output is

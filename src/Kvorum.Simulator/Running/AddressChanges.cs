@@ -4,8 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Changes nodes' peer addresses, either after the cluster has committed the new address or before. A node that moves
-/// first can send, but receives nothing until its address is updated through another member.
+/// Simulates nodes moving to new peer addresses. A node moves either after the cluster has committed its new address,
+/// or before. In the second case it can send messages, but receives none until an operator updates its address through
+/// another member.
 /// </summary>
 internal sealed class AddressChanges(SimNode[] nodes, SimRoster roster, FaultDriver driver, CoverageCounters coverage)
 {
@@ -33,7 +34,8 @@ internal sealed class AddressChanges(SimNode[] nodes, SimRoster roster, FaultDri
     }
 
     /// <summary>
-    /// Repeats address updates until the cluster has committed each planned address, and then moves the node.
+    /// For each node that is to move, requests an address update until the cluster has committed the new address, and
+    /// then moves the node there.
     /// </summary>
     public void Tend(Operators operators)
     {
@@ -57,8 +59,9 @@ internal sealed class AddressChanges(SimNode[] nodes, SimRoster roster, FaultDri
     }
 
     /// <summary>
-    /// Makes each node reachable at the address in the membership, regardless of how its move ended. If the membership
-    /// has none, the node is reachable at any address that an operator has used for it.
+    /// Makes each node reachable at the address that the membership lists for it, whether or not its address change
+    /// completed. If the membership lists no address, the node becomes reachable at every address that a simulated
+    /// operator has used for it.
     /// </summary>
     public void Settle()
     {

@@ -98,7 +98,8 @@ internal sealed class NetworkFaults(SimWorld world, SimNetwork network)
                 // The first node stays connected with both sides.
                 return from != fault.Nodes[0] && to != fault.Nodes[0] && isFromIn != isToIn;
             case FaultKind.MajoritiesRing:
-                // Each node reaches just enough neighbours on a ring to form a majority with them.
+                // Arrange the nodes in a ring. Each node can reach only its nearest neighbours, just enough of them to
+                // form a majority.
                 var apart = Math.Abs(from - to);
                 return Math.Min(apart, count - apart) > (count / 2 + 1) / 2;
             default:

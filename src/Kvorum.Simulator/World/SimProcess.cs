@@ -139,7 +139,9 @@ internal sealed class SimProcess(SimNode node, SimEnvironment environment) : Rep
     {
         if (!IsAlive)
         {
-            return; // A worker that was running when the process crashed runs to its end. Ignore its steps.
+            // A worker that was running when the simulated process crashed still finishes its call. Ignore what it
+            // does.
+            return;
         }
 
         if (input is not Tick || effects.Events.Count > 0)

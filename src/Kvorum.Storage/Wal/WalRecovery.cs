@@ -2,7 +2,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>The current state of one group's log.</summary>
+/// <summary>The current state of one Raft group's log.</summary>
 internal sealed class WalGroup
 {
     public HardState HardState { get; set; }
@@ -65,9 +65,9 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     /// Prepares the files for appending: clears a torn tail and finishes any interrupted rotation or deletion.
     /// </summary>
     /// <remarks>
-    /// A killed process can leave file names and data that are visible but not durable, so each is synced before
-    /// anything relies on it. The newest segment's name is synced before its predecessor is sealed, and a checkpoint
-    /// before the old segments are deleted.
+    /// A killed process can leave file names and data that are visible but not yet durable, so each is synced before
+    /// anything relies on it. The directory entry of the newest segment is synced before the previous segment is
+    /// sealed, and a checkpoint is synced before the old segments are deleted.
     /// </remarks>
     public void Repair()
     {
@@ -90,7 +90,10 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
         }
     }
 
-    /// <summary>Seals a segment, which durably records that its successor exists.</summary>
+    /// <summary>
+    /// Appends and syncs a <c>Sealed</c> record, which marks the end of a segment and shows that the next segment
+    /// exists.
+    /// </summary>
     private static void WriteSealed(WalScan scan)
     {
         WriteSealed(scan.Segment, scan.End, scan.Chain);
@@ -211,8 +214,9 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     }
 
     /// <summary>
-    /// Rewrites the last batch, zeroes everything after it, and syncs. After a failed sync, the page cache may hold
-    /// bytes that never reached the disk, and only a new write marks them dirty again.
+    /// Writes the last batch of records again, zeroes everything after it, and syncs. The rewrite is needed because an
+    /// earlier sync may have failed. The page cache can then hold bytes that never reached the disk, and only writing
+    /// them again marks those pages dirty.
     /// </summary>
     private static void RewriteTail(WalScan scan)
     {

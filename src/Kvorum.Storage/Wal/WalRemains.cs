@@ -4,8 +4,9 @@ namespace Kvorum.Storage;
 
 /// <summary>Finds every intact entry of a corrupt log, for offline salvage. Changes nothing on disk.</summary>
 /// <remarks>
-/// Unlike recovery at startup, this need not establish the vote or the log's end. So it can also use entries after a
-/// corrupt range, and truncated entries whose segment still exists.
+/// Unlike recovery at startup, salvage does not have to determine the node's vote or where the log ends. It can
+/// therefore also use entries that follow a corrupt part of the log, and entries that were truncated but whose segment
+/// file still exists.
 /// </remarks>
 public sealed class WalRemains
 {
@@ -16,7 +17,10 @@ public sealed class WalRemains
     private readonly List<Run> _runs = [];
     private readonly List<string> _problems = [];
 
-    /// <summary>The intact range that the next record extends; null after corruption.</summary>
+    /// <summary>
+    /// The current run of consecutive intact records, to which the next record is added. Null after corruption is
+    /// found, until a new run begins.
+    /// </summary>
     private Run? _open;
     private bool _isClosed;
 
@@ -38,7 +42,9 @@ public sealed class WalRemains
     public IReadOnlyList<string> Problems => _problems;
 
     /// <param name="owner">The expected cluster and node; null to take them from the first intact header.</param>
-    /// <exception cref="DataDirectoryException">A segment of another cluster, node or version.</exception>
+    /// <exception cref="DataDirectoryException">
+    /// A segment belongs to another cluster or node, or has another format version.
+    /// </exception>
     public static WalRemains Read(
         IDisk disk, string directory, WalOptions? owner, GroupId group, CancellationToken cancel)
     {
@@ -88,7 +94,8 @@ public sealed class WalRemains
         var found = Enumerable.Empty<LogEntry>();
         for (var i = 0; i < _runs.Count; i++)
         {
-            // A later range overwrites all entries from its first index on.
+            // A later run of entries overwrites everything from its first index on, so this run ends where any later
+            // run begins.
             var run = _runs[i];
             var end = _runs.Skip(i + 1).Select(later => later.First).Aggregate(run.End, LogIndex.Min);
             if (run.First > last.Index.Next || end <= last.Index.Next)
@@ -96,8 +103,9 @@ public sealed class WalRemains
                 continue;
             }
 
-            // Use a range only if it continues the entries found so far. If the entry before it was lost, only the
-            // terms can show that: a leader never overwrites its own entries, so equal terms mean the same log.
+            // Use a run of entries only if it continues the entries found so far. If the id of the entry before the run
+            // was lost, compare terms instead: a leader never overwrites its own entries, so entries of the same term
+            // belong to the same log.
             var entries = run.Entries.ToEntries(_disk, _group);
             var next = (int)last.Index.Next.CountSince(run.First);
             var follows = (next > 0 ? entries[next - 1].Id : run.Previous) is { } previous
@@ -156,7 +164,8 @@ public sealed class WalRemains
             {
                 scan.IsSealed = true;
                 scan.End = offset;
-                // The next segment's header links to the record before the seal.
+                // The next segment's header holds the checksum of the record before this Sealed record, so keep that
+                // checksum.
                 scan.Last = record with { Checksum = record.Previous };
                 return;
             }
@@ -218,7 +227,9 @@ public sealed class WalRemains
     {
         public LogIndex First => first;
 
-        /// <summary>The entry before the first one, if a record names it.</summary>
+        /// <summary>
+        /// The id of the entry just before this run's first entry; null if no intact record gives it.
+        /// </summary>
         public EntryId? Previous => previous;
 
         public WalLocations Entries { get; } = new();

@@ -7,8 +7,8 @@ using Google.Protobuf.Reflection;
 namespace Kvorum.Server.Etcd.Json;
 
 /// <summary>
-/// Messages as etcd's gateway writes them: field names as in the .proto files, 64-bit numbers as strings, bytes as
-/// base64, enums by name, defaults left out.
+/// Writes protobuf messages as JSON the way etcd's gateway does: field names as in the .proto files, 64-bit numbers as
+/// strings, bytes as base64, and enums by name. Fields with default values are omitted.
 /// </summary>
 internal static class MessageJsonWriter
 {
@@ -21,8 +21,8 @@ internal static class MessageJsonWriter
     }
 
     /// <summary>
-    /// Writes a message incrementally, yielding the writer's pending byte count after each list item and each slice of
-    /// a value.
+    /// Writes a message incrementally. After each list item, and after each part of a large value, it yields the number
+    /// of bytes that the writer has not flushed yet.
     /// </summary>
     public static IEnumerable<int> WriteInSteps(Utf8JsonWriter json, IMessage message)
     {

@@ -4,9 +4,12 @@ using Google.Protobuf;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>The write-ahead log that etcd's 'snapshot restore' writes, before etcd has appended to it.</summary>
+/// <summary>
+/// The write-ahead log exactly as etcd's 'snapshot restore' writes it, before etcd has run and appended to it.
+/// </summary>
 /// <remarks>
-/// Only while the log is in that state is etcd's database file sure to hold every committed write (docs/formats.md).
+/// etcd's database file is certain to contain every committed write only as long as the log is still in this initial
+/// state (docs/formats.md).
 /// </remarks>
 /// <param name="Node">etcd's id of the member that owns the log.</param>
 internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<EtcdSnapshotMember> Members)
@@ -25,8 +28,10 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
     private const ulong Checksum = 4;
     private const ulong Snapshot = 5;
 
-    /// <summary>Reads the log; returns null unless the directory holds a freshly restored one.</summary>
-    /// <exception cref="IOException">It cannot be read.</exception>
+    /// <summary>
+    /// Reads the log in a directory. Returns null unless it is exactly as etcd's 'snapshot restore' left it.
+    /// </summary>
+    /// <exception cref="IOException">The log file cannot be read.</exception>
     public static RestoredLog? Read(string directory)
     {
         var path = Path.Combine(directory, FileName);
@@ -52,7 +57,7 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
                 return null;
             }
 
-            // Each raftpb.Entry holds a ConfChange, whose context is the member.
+            // Each raftpb.Entry holds a ConfChange, whose Context field describes one member in JSON.
             var contexts = entries.Select(entry => new Fields(new Fields(entry.Data).Bytes(4)).Bytes(4));
             var log = new RestoredLog(
                 new Fields(ids).Number(1), new Fields(ids).Number(2),
@@ -99,7 +104,7 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
         return records;
     }
 
-    /// <summary>The numbers and byte strings of a protobuf message.</summary>
+    /// <summary>The integer and byte-string fields of a protobuf message, indexed by field number.</summary>
     private sealed class Fields
     {
         private readonly Dictionary<int, ulong> _numbers = [];
