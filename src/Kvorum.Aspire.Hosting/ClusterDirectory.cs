@@ -141,8 +141,8 @@ internal sealed class ClusterDirectory : IDisposable
     }
 
     /// <summary>
-    /// Waits for the nodes of an earlier run to exit. After an AppHost is killed, they keep their locks and ports until
-    /// its orchestrator stops them.
+    /// Waits for the nodes of an earlier run to exit. After an Aspire AppHost is killed, its nodes keep their directory
+    /// locks and ports until Aspire's orchestrator stops them.
     /// </summary>
     private void WaitForOldNodes(TimeSpan limit)
     {
@@ -173,8 +173,8 @@ internal sealed class ClusterDirectory : IDisposable
             return ["--join", string.Join(',', Ports.Take(_founders).Select(ports => UrlOf(ports.Client)))];
         }
 
-        // An initial member that lost its data must get the cluster id from its peers, because the id was derived from
-        // the first run's ports.
+        // If the cluster already exists, an initial member that lost its data must get the cluster id from its peers.
+        // It cannot compute the id again, because the id was derived from the ports of the first run.
         return _isEstablished
             ? [.. InitialCluster(Ports.Count), "--initial-cluster-state", "existing"]
             : [.. InitialCluster(_founders), "--initial-cluster-state", "new"];
@@ -186,7 +186,8 @@ internal sealed class ClusterDirectory : IDisposable
     private bool HasData(int index) => File.Exists(Path.Combine(_path, NameOf(index), "member.json"));
 
     /// <summary>
-    /// Reads the saved layout. Returns null if the file is new or corrupt, since the nodes can start without it.
+    /// Reads the ports and the number of initial members that an earlier run saved. Returns null if the file is new or
+    /// corrupt, because the nodes can start without this information.
     /// </summary>
     private Layout? Read()
     {

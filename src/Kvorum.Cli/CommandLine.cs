@@ -177,7 +177,8 @@ internal static class CommandLine
     }
 
     /// <summary>
-    /// Prints an error with invisible characters escaped, because one in the quoted input is often the cause.
+    /// Prints an error message with invisible characters escaped. The message may quote the user's input, and an
+    /// invisible character in that input is often the cause of the error.
     /// </summary>
     private static void Report(string message)
     {

@@ -23,7 +23,9 @@ public static class KvorumWorkers
     /// </remarks>
     /// <param name="concurrencyMax">How many jobs this instance runs at a time: 1 to 1,000.</param>
     /// <param name="attemptsMax">See <see cref="DistributedQueue{T}.AttemptsMax"/>.</param>
-    /// <param name="ttl">How long a failed instance keeps a taken item. Default 10 s.</param>
+    /// <param name="ttl">
+    /// How long an item stays reserved after the instance that was processing it has failed. The default is 10 s.
+    /// </param>
     [RequiresUnreferencedCode(Trimming)]
     [RequiresDynamicCode(Trimming)]
     public static IServiceCollection AddKvorumWorker<T, [DynamicallyAccessedMembers(Constructors)] THandler>(

@@ -6,7 +6,10 @@ using Microsoft.Extensions.Options;
 
 namespace Kvorum.Client;
 
-/// <summary>Campaigns for as long as the host runs, and runs a hosted service during each term.</summary>
+/// <summary>
+/// Campaigns in a leader election for as long as the host runs, and runs a hosted service whenever this instance is the
+/// leader.
+/// </summary>
 internal sealed class LeaderService(
     IServiceProvider provider, string name, TimeSpan? ttl, Func<IServiceProvider, Leadership, IHostedService> create)
     : BackgroundService
@@ -23,14 +26,14 @@ internal sealed class LeaderService(
     private bool _hasHadAccess;
 
     /// <summary>
-    /// Whether the last term's service may still be running: stopping it timed out, and it is not a
-    /// <see cref="BackgroundService"/>, so there is no task to wait for.
+    /// Whether the service started during the previous period of leadership may still be running. This is set if
+    /// stopping it timed out and it is not a <see cref="BackgroundService"/>, so that there is no task to wait for.
     /// </summary>
     private bool _mayStillRun;
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        Activity.Current = null; // The campaign outlives the trace that started the host.
+        Activity.Current = null; // Detach from the trace that started the host, which the campaign outlives.
         while (!stoppingToken.IsCancellationRequested)
         {
             if (!await TryLeadAsync(stoppingToken).ConfigureAwait(false))
@@ -59,8 +62,9 @@ internal sealed class LeaderService(
     }
 
     /// <summary>
-    /// Resigns after one TTL, which gives a service that did not stop in time a chance to finish. Without this, a
-    /// client that outlives the host would renew the leadership forever.
+    /// Waits for one lease TTL and then resigns the leadership. The wait gives a service that did not stop in time a
+    /// chance to finish. Resigning is necessary because a client that outlives the host would otherwise renew the
+    /// leadership forever.
     /// </summary>
     private async Task ResignAfterTtlAsync(Leadership leadership)
     {
@@ -72,7 +76,10 @@ internal sealed class LeaderService(
         }
     }
 
-    /// <returns>False if the service threw an exception after which this instance campaigns again.</returns>
+    /// <returns>
+    /// False if the service failed during an outage or after its leadership had ended. Such a failure does not stop the
+    /// host, and this instance campaigns again.
+    /// </returns>
     private async Task<bool> TryLeadAsync(CancellationToken stop)
     {
         var leadership = await CampaignAsync(stop).ConfigureAwait(false);
@@ -84,12 +91,12 @@ internal sealed class LeaderService(
         }
         catch (OperationCanceledException) when (HasEnded())
         {
-            // The service was cancelled because its term ended, which is not a failure.
+            // The service was cancelled because this instance's leadership ended, which is not a failure.
         }
         catch (Exception e) when (HasEnded() || e is KvorumUnavailableException or KvorumOutcomeUnknownException)
         {
-            // Do not stop the host for an outage. The service's own calls usually time out before its lease expires, so
-            // the term may not have ended yet.
+            // Do not let a cluster outage stop the host. HasEnded() may still be false during an outage, because the
+            // service's own calls usually time out before the leadership lease expires.
             _logger.TermFailed(e, name);
             return false;
         }
@@ -109,13 +116,15 @@ internal sealed class LeaderService(
         _logger.TermEnded(name);
         return true;
 
-        // Check Lost too: the linked token is cancelled only after the service's own callbacks on Lost have run.
+        // Check leadership.Lost as well as 'term', which is linked to it. 'term' is cancelled only after the callbacks
+        // that the service registered on Lost have run.
         bool HasEnded() => term.IsCancellationRequested || leadership.Lost.IsCancellationRequested;
     }
 
     /// <summary>
-    /// Throws if the user may not read and write the election's keys. This is checked once at startup rather than by
-    /// the campaign, which may wait for days: a permission that is revoked later must not stop every standby instance.
+    /// Throws if the user may not read and write the election's keys. Permissions are checked only once, at startup. A
+    /// campaign may wait for days, and if it failed on a permission that is revoked in the meantime, every standby
+    /// instance would stop.
     /// </summary>
     private async Task RequireAccessAsync(CancellationToken stop)
     {
@@ -152,7 +161,8 @@ internal sealed class LeaderService(
             }
             catch (KvorumClientException e)
             {
-                // Warn only once per outage, but on every refusal, because a refusal needs an operator.
+                // Log a warning only for the first failure of an outage. Always log one if the cluster refused the
+                // request, because an operator must fix that.
                 level = e is KvorumRefusedException ? LogLevel.Warning : level;
                 _logger.CampaignFailed(level, name, e.Message);
                 level = LogLevel.Debug;
@@ -180,8 +190,8 @@ internal sealed class LeaderService(
         var work = Task.CompletedTask;
         try
         {
-            // A BackgroundService links its stopping token to this one, so it is cancelled as soon as leadership is
-            // lost.
+            // A BackgroundService links its stopping token to the token passed to StartAsync. Passing 'term' therefore
+            // cancels the service as soon as leadership is lost.
             await service.StartAsync(term).ConfigureAwait(false);
             work = (service as BackgroundService)?.ExecuteTask ?? work;
             await work.WaitAsync(term).ConfigureAwait(false);

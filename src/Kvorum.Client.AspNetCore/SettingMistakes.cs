@@ -10,7 +10,10 @@ internal static class SettingMistakes
         key.Replace("/", ConfigurationPath.KeyDelimiter, StringComparison.Ordinal);
 
     /// <param name="settings">The settings, in the order in which they are applied.</param>
-    /// <returns>Each key with its problem, which never quotes a value.</returns>
+    /// <returns>
+    /// The key of each faulty setting, with a description of its problem. The description never quotes the setting's
+    /// value.
+    /// </returns>
     public static IEnumerable<(string Key, string Problem)> In(IEnumerable<KeyValuePair<string, string>> settings)
     {
         var keys = new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
@@ -53,7 +56,7 @@ internal static class SettingMistakes
         }
         catch (JsonException)
         {
-            return false; // The value only looks like JSON, as a format string does.
+            return false; // The value starts like JSON but is not JSON. It may be a format string.
         }
     }
 }

@@ -62,8 +62,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     {
         get
         {
-            // Read the cluster version directly, because the applier may raise it up to a tick before the replica
-            // publishes it in the status.
+            // Read the cluster version from the state machine. Applying an entry can raise it up to one tick before the
+            // published status shows the new version.
             var status = _status.Current;
             var version = _recovery.Machine.ClusterVersion;
             return version > status.ClusterVersion
@@ -99,7 +99,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     }
 
     /// <summary>
-    /// Asks for a Raft snapshot now, whatever the log's size; completes when one taken after the call is durable.
+    /// Requests a Raft snapshot now, regardless of the log's size. The task completes when a snapshot that was started
+    /// after this call is durable.
     /// </summary>
     public Task TakeSnapshotAsync(CancellationToken cancel)
     {
@@ -124,7 +125,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     }
 
     /// <summary>Makes the election timer expire immediately. This has no effect on a leader.</summary>
-    /// <param name="skipsPreVote">Whether to skip the pre-vote, which may depose a healthy leader.</param>
+    /// <param name="skipsPreVote">Whether to skip the pre-vote phase. Skipping it may depose a healthy leader.</param>
     public void Campaign(bool skipsPreVote = false) => Post(new ElectionDue(skipsPreVote));
 
     /// <summary>
@@ -184,7 +185,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
         catch (IOException e)
         {
-            // A peer's incarnation must be recorded durably before its messages are accepted.
+            // Stop the node: it must durably record the id of a peer's data directory before accepting that peer's
+            // messages.
             Fail(e);
             return "this node cannot write its identity and stops.";
         }
@@ -246,8 +248,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     }
 
     /// <summary>
-    /// Queues an input from a worker for the replica. The worker's thread may run the replica itself once its own work
-    /// is done.
+    /// Queues an input for the Raft replica on behalf of another worker, such as the log writer. Instead of waking the
+    /// replica's thread, the calling thread may run the replica itself after it finishes its current work.
     /// </summary>
     private void Report(Input input)
     {
@@ -269,7 +271,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     private void ReplicaTurn()
     {
-        // The worker wakes periodically, possibly before the constructor has finished.
+        // Do nothing until the node has started. The worker calls this method periodically, possibly before the
+        // constructor has finished.
         if (!_isStarted)
         {
             return;
@@ -341,8 +344,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             // The transfer timed out. The peers will elect a leader when the connections close.
         }
 
-        // True while the successor's election is running. Disconnecting during it would make the followers start a
-        // competing election.
+        // True while the election of the next leader is in progress. If this node disconnected during that election,
+        // the followers would start a competing one.
         bool IsElecting(NodeStatus status) =>
             status is { Leader: null, IsMajorityConnected: true } && status.Term > term;
     }
@@ -400,7 +403,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The disk itself may have failed. The reason is still logged and shown in the status.
+            // Ignore a failure to write the dump, since the disk itself may have failed. The reason for the node's
+            // failure is still logged and shown in the status.
         }
     }
 
@@ -459,7 +463,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         // A failure and a requested stop may call this concurrently.
         lock (_failing)
         {
-            // Requests that arrived after the last turn are still in the inbox.
+            // Drain the inbox, which still holds any requests that arrived after the replica last processed it.
             List<Input> inputs = [];
             List<PendingRead> reads = [];
             _inbox.Drain(ref inputs, ref reads);
@@ -476,7 +480,9 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
     }
 
-    /// <summary>The components that exist only once the log is intact.</summary>
+    /// <summary>
+    /// The components that are created only after the log has been opened and, if necessary, repaired.
+    /// </summary>
     private sealed record Running(Replica Replica, RaftNode Raft, ReplicaLog Log, Applier Applier);
 
     /// <summary>
@@ -491,8 +497,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             node._applierWorker.Stop();
             node._watchWorker.Stop();
 
-            // Use a generic message, since clients may see it. The real reason can contain paths, and is logged and in
-            // the status.
+            // Fail the callers with a generic message, because clients may see it and the real reason can contain file
+            // paths. The real reason appears in the log and in the node's status.
             node.FailWaiters(NodeFailed);
             node.EndStopped();
         }

@@ -1,9 +1,9 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Applying (paper Fig. 2, all servers), the last stage of a write after replication has committed it. At the end of
-/// each step, this part passes newly committed entries to the host, which applies them to its state machine. It also
-/// evicts old entries from memory, to bound the size of the in-memory log.
+/// The part of <c>RaftNode</c> that applies committed entries (paper Fig. 2, all servers), which is the last stage of a
+/// write. At the end of each <c>Step</c> call, it passes newly committed entries to the host, which applies them to its
+/// state machine. It also evicts old entries from memory, to bound the size of the in-memory log.
 /// </summary>
 public sealed partial class RaftNode
 {
@@ -11,9 +11,9 @@ public sealed partial class RaftNode
     internal const int ApplyingEntriesMax = 16_384;
 
     /// <summary>
-    /// The most bytes of applied entries that stay in memory although no peer needs them. They are kept in case the
-    /// leader changes. A larger cache would keep every entry alive until the garbage collector promotes it to an older
-    /// generation.
+    /// The maximum size of the applied entries that are kept in memory although no peer needs them. They are kept in
+    /// case the leader changes. The limit is small because, in a larger cache, every entry would live long enough for
+    /// the garbage collector to promote it to an older generation.
     /// </summary>
     internal const int UnneededBytesMax = 512 * 1024;
 

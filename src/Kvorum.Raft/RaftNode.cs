@@ -8,10 +8,11 @@ namespace Kvorum.Raft;
 /// to apply. The host (<c>Replica</c> in Kvorum.Node) performs them and reports their completion as further inputs.
 /// </summary>
 /// <remarks>
-/// This file holds the shared state and dispatches inputs to the other parts. Read Election, Forwarding, Replication
-/// and Applying first: they implement Figure 2 of the Raft paper, which DESIGN.md maps rule by rule. Reads, Snapshots
-/// and Membership follow Ongaro's thesis. Connections, Reachable and Mending (log repair) go beyond both. State that
-/// only a leader has is in <see cref="LeaderState"/>.
+/// This file holds the shared state and dispatches inputs to the other files of this partial class. Read the files for
+/// Election, Forwarding, Replication and Applying first: they implement Figure 2 of the Raft paper, and DESIGN.md maps
+/// each of its rules to the code. The files for Reads, Snapshots and Membership follow Ongaro's thesis. Those for
+/// Connections, Reachable and Mending (log repair) implement features that neither source describes. State that only a
+/// leader has is in <see cref="LeaderState"/>.
 /// </remarks>
 public sealed partial class RaftNode
 {
@@ -39,8 +40,8 @@ public sealed partial class RaftNode
     private WriteId _lastWrite;
 
     /// <summary>
-    /// The log start that the first step must write, if the node crashed between installing a snapshot and resetting
-    /// its log.
+    /// A new start of the log that has not been written to disk yet. It is set during recovery if the node crashed
+    /// between installing a snapshot and resetting its log. The first <c>Step</c> call then requests the write.
     /// </summary>
     private EntryId? _unwrittenStart;
 
@@ -109,8 +110,8 @@ public sealed partial class RaftNode
         : _log.Last.Index;
 
     /// <summary>
-    /// Whether a client of this node waits for other nodes' writes, as the host last reported with
-    /// <see cref="CommitInterest"/>.
+    /// Whether any client of this node is waiting for writes that were proposed through other nodes. The host reports
+    /// this with <see cref="CommitInterest"/>.
     /// </summary>
     public bool AwaitsCommits { get; private set; } = true;
 
@@ -118,8 +119,8 @@ public sealed partial class RaftNode
     public bool IsTransferring => _lead?.Transferee is not null;
 
     /// <summary>
-    /// The payload bytes of the entries that this leader has not yet both applied and made durable; 0 if this replica
-    /// is not the leader.
+    /// The total payload size of this leader's entries that are not yet applied or not yet on its disk; 0 if this
+    /// replica is not the leader.
     /// </summary>
     public long UnsettledBytes => _lead?.UnsettledBytes ?? 0;
 
@@ -129,10 +130,15 @@ public sealed partial class RaftNode
     /// <summary>The current randomized election timeout, in ticks.</summary>
     public int ElectionTimeoutTicks => _electionTimeout;
 
-    /// <summary>The ticks since the last message from the leader, granted vote or campaign.</summary>
+    /// <summary>
+    /// The number of ticks since this replica last heard from the leader, granted a vote or started a campaign.
+    /// </summary>
     public int ElectionElapsedTicks => _electionElapsed;
 
-    /// <summary>Whether the node has granted its vote in this replica's current campaign.</summary>
+    /// <summary>
+    /// Whether the given node has voted for this replica in the election or pre-vote that this replica is currently
+    /// running.
+    /// </summary>
     public bool HasVoteOf(NodeId node) => _role is Role.PreCandidate or Role.Candidate
         && (node == _options.Node
             ? _ownVoteCounts
@@ -151,7 +157,8 @@ public sealed partial class RaftNode
     public bool Contains(EntryId entry) => _log.Contains(entry);
 
     /// <summary>
-    /// Whether the peer is eligible to vote, which it is not after losing its data; true for an unknown node.
+    /// Whether the peer is eligible to vote. A peer that has lost its data is not eligible. Returns true for an unknown
+    /// node.
     /// </summary>
     public bool MayVoteOf(NodeId peer) => FindPeer(peer) is not { MayVote: false };
 
@@ -239,8 +246,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Finishes every step: does the leader's pending work, passes committed entries to the host, and records the
-    /// step's write.
+    /// Runs after every input has been processed. It does the leader's pending work, passes committed entries to the
+    /// host for applying, and requests a disk write for any entries that were appended.
     /// </summary>
     private void EndStep()
     {
@@ -286,7 +293,7 @@ public sealed partial class RaftNode
             case ReadIndexReply reply: EnterTerm(message); OnReadIndexReply(reply); return;
             case AdminReply reply: EnterTerm(message); OnAdminReply(reply); return;
             case MendRequest request: OnMendRequest(request); return;
-            case MendReply: return; // This is a late reply: a log repair ends before the Raft core starts.
+            case MendReply: return; // Arrived too late: a log repair always ends before this class is created.
         }
 
         if (message.Term < _term
@@ -301,17 +308,17 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether this kind of message is accepted from a non-member. Messages from leaders and candidates are, because
-    /// their membership may be newer than this log's (thesis §4.1). Messages from followers are accepted only from
-    /// members.
+    /// Whether this kind of message is accepted from a node that is not in this node's membership. Messages from
+    /// leaders and candidates are accepted, because the sender may know a newer membership than this node's log
+    /// contains (thesis §4.1). Messages from followers are accepted only from members.
     /// </summary>
     private static bool IsAcceptedFromNonMembers(Message message) => message
         is AppendEntries or Heartbeat or InstallSnapshot or RequestVote or TimeoutNow or MembershipNotice
         or ForwardReply or ReadIndexReply or AdminReply;
 
     /// <summary>
-    /// Whether this is the current leader's <see cref="TimeoutNow"/>, which is accepted even after its removal (thesis
-    /// §4.2.2).
+    /// Whether the message is a <see cref="TimeoutNow"/> from the current leader. That message is accepted even if the
+    /// leader has been removed from the membership (thesis §4.2.2).
     /// </summary>
     private bool IsTransferFromLeader(Message message) =>
         message is TimeoutNow && message.From == _leader && message.Term == _term;
@@ -357,8 +364,9 @@ public sealed partial class RaftNode
     /// §5.1). Other messages are dropped, and the election timer is not reset.
     /// </summary>
     /// <remarks>
-    /// The reply is always a <see cref="HeartbeatReply"/>. The sender may have become leader of the current term, and
-    /// would mistake a rejection of its old entries or snapshot for a rejection of current ones.
+    /// The reply is always a <see cref="HeartbeatReply"/>, never a rejection. The sender may since have become leader
+    /// of the current term, and would then mistake a rejection of its old entries or snapshot for a rejection of its
+    /// current ones.
     /// </remarks>
     private void RefuseStale(Message message)
     {

@@ -4,9 +4,10 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Maintains an index of changed keys by revision, which watches use to find missed events. Each publish adds a block
-/// of changes. The index is derived from the rows, so it is rebuilt after a snapshot load, or after a release without
-/// the index has written rows.
+/// Maintains an index of changed keys by revision, which watches use to find missed events. Each time the engine
+/// publishes a batch of writes, a block that lists the changes is added to the index. The index is derived from the
+/// stored rows. It is therefore rebuilt after a snapshot is loaded, or after rows were written by an older Kvorum
+/// release that does not maintain the index.
 /// </summary>
 internal sealed class ChangeIndex(Database database, uint generation)
 {
@@ -23,13 +24,20 @@ internal sealed class ChangeIndex(Database database, uint generation)
     /// <summary>The row at which the rebuild continues.</summary>
     private (byte[] Key, Revision Revision) _next = ([], default);
 
-    /// <summary>A lower bound of the revisions of the blocks that have not been deleted yet.</summary>
+    /// <summary>
+    /// The revision at which <c>DropSlice</c> resumes. All index blocks before it have already been deleted.
+    /// </summary>
     private Revision _first;
 
-    /// <summary>The revision from which the index has all changes; 0 if it is complete.</summary>
+    /// <summary>
+    /// The first revision from which the index contains all changes; 0 if the index covers the entire history.
+    /// </summary>
     public long From { get; private set; } = long.MaxValue;
 
-    /// <summary>The key that marks a completely rebuilt index. It sorts before the blocks.</summary>
+    /// <summary>
+    /// The key whose presence shows that the index has been completely rebuilt. It sorts before all other keys of the
+    /// index.
+    /// </summary>
     private byte[] CompleteKey => Keys.Plain(generation, Table.Changes, []);
 
     /// <summary>
@@ -37,7 +45,8 @@ internal sealed class ChangeIndex(Database database, uint generation)
     /// </summary>
     public void Open(long revision, Batch batch)
     {
-        // Earlier releases do not update the index, so it lacks the last revision if one of them wrote last.
+        // Check that the index includes the latest revision. It does not if that revision was written by an older
+        // Kvorum release, which does not update the index.
         var wasComplete = database.Get(database.NewestReads, CompleteKey) is not null;
         var hasLast = database.Get(database.NewestReads, Keys.Change(generation, EndOf(revision))) is not null;
         From = wasComplete && hasLast ? 0 : revision + 1;
@@ -56,11 +65,15 @@ internal sealed class ChangeIndex(Database database, uint generation)
         }
     }
 
-    /// <summary>Ends the current block. It is called for every publish that raises the revision.</summary>
+    /// <summary>
+    /// Ends the current block of the index. Called whenever the engine publishes a batch of writes that raises the
+    /// revision.
+    /// </summary>
     public void Publish(Batch batch, long revision) => EndBlock(batch, EndOf(revision));
 
     /// <summary>
-    /// Runs one step of the rebuild: indexes a batch of the rows older than <see cref="From"/>, with one block per row.
+    /// Rebuilds the next part of the index: adds a limited number of the rows that are older than <see cref="From"/>.
+    /// Each row gets its own index block.
     /// </summary>
     public void RebuildSlice(PublishedRocksState published, Batch batch)
     {
@@ -90,8 +103,10 @@ internal sealed class ChangeIndex(Database database, uint generation)
         _first = default;
     }
 
-    /// <summary>Deletes some of the blocks that end before the compacted revision.</summary>
-    /// <returns>Whether more may be left.</returns>
+    /// <summary>
+    /// Deletes up to <c>DroppedBlocksMax</c> index blocks whose changes are all older than the compacted revision.
+    /// </summary>
+    /// <returns>Whether more such blocks may remain.</returns>
     public bool DropSlice(long compacted, Batch batch)
     {
         if (_first.Main >= compacted)

@@ -3,22 +3,30 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Iterates over the stored keys in [start, end), and jumps over long runs of RocksDB deletion markers. When the native
-/// iterator gives up after too many markers, the cursor searches only the gaps between the runs that are already
-/// cached. It then caches the whole stretch that it crossed as one run.
+/// Iterates over the stored keys in [start, end), and skips long sequences of RocksDB deletion markers efficiently. The
+/// native iterator gives up after <c>SkipsMax</c> markers. The cursor then consults a cache of key ranges that are
+/// known to be deleted, and searches only the gaps between them. Afterwards it adds the entire range that it skipped to
+/// that cache.
 /// </summary>
 internal sealed class Cursor(PublishedRocksState published, byte[] start, byte[] end, bool isFullScan = false)
     : IForwardCursor
 {
-    /// <summary>Stepping over this many markers and old versions costs about as much as seeking past them.</summary>
+    /// <summary>
+    /// How many deletion markers and old versions the native iterator may step over before it gives up. Stepping over
+    /// this many costs about as much as one seek.
+    /// </summary>
     private const int SkipsMax = 128;
 
     /// <summary>
-    /// The native iterator. A full scan has no skip limit, because each seek would discard its read-ahead.
+    /// The native iterator. For a full scan, it may step over any number of deletion markers, because seeking past them
+    /// instead would discard the data that it has read ahead.
     /// </summary>
     private readonly Iterator _iterator = published.Iterate(start, end, isFullScan ? null : SkipsMax, isFullScan);
 
-    /// <summary>A copy of the current key, from which to resume after the iterator reaches its skip limit.</summary>
+    /// <summary>
+    /// A copy of the current key. The cursor resumes from it if the native iterator gives up after too many deletion
+    /// markers.
+    /// </summary>
     private byte[] _key = [];
 
     private int _keyLength;

@@ -21,7 +21,8 @@ public static class RocksDirectory
     }
 
     /// <summary>
-    /// Lists the paths of a closed engine's files, even if a crash interrupted their replacement. It changes nothing.
+    /// Lists the paths of the database files of an engine that is not open, without modifying anything. This also works
+    /// if a crash occurred while the files were being replaced by another set.
     /// </summary>
     public static IReadOnlyList<string> FilesOf(string path) => [.. new FileSwitch(new ReadOnlyDisk(), path).Files()];
 
@@ -29,7 +30,8 @@ public static class RocksDirectory
     /// <exception cref="EngineCorruptException">An earlier run found damage.</exception>
     internal static void Prepare(string path)
     {
-        // Restrict the directory, because RocksDB's files, and possibly the volume, are world-readable.
+        // Make the directory accessible only to its owner, because RocksDB creates world-readable files, and the volume
+        // may be world-readable too.
         const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
         _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OwnerOnly);
         new FileSwitch(new FileDisk(), path).Finish();

@@ -3,12 +3,15 @@ using System.Buffers.Binary;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Measures and executes the entries of compaction's work list. Each entry names obsolete history rows, and is passed
-/// as an iterator positioned on it.
+/// Handles the entries of compaction's work list, each of which identifies obsolete history rows. The methods compute
+/// the size of those rows or delete them. Each method receives the entry as an iterator that is positioned on it.
 /// </summary>
 internal static class WorkEntry
 {
-    /// <summary>The accounted size of the rows that the entry drops.</summary>
+    /// <summary>
+    /// Returns the size, as counted in <c>DataSizes</c>, of the rows that compaction will delete for this work list
+    /// entry.
+    /// </summary>
     public static long Bytes(Database database, Iterator entry, nint reads)
     {
         var kind = (Obsolete)entry.Key[^1];
@@ -23,7 +26,7 @@ internal static class WorkEntry
             : 0;
     }
 
-    /// <summary>Deletes the entry and its rows.</summary>
+    /// <summary>Deletes an entry of compaction's work list, and the obsolete history rows that it identifies.</summary>
     /// <returns>The number of history rows deleted.</returns>
     public static int Drop(Database database, Iterator work, Batch batch)
     {
@@ -45,7 +48,8 @@ internal static class WorkEntry
             return 1;
         }
 
-        // Delete the chain's rows one by one, because many range tombstones would slow down every read.
+        // This entry names a range of history rows. Delete them one by one instead of with a range delete, because many
+        // range tombstones would slow down every read.
         var last = entry[(entry.Length / 2)..];
         var count = 1;
         using var cursor = database.Iterate(entry[..last.Length], last);

@@ -67,7 +67,10 @@ internal static class IdentityFile
         return bytes;
     }
 
-    /// <summary>The version of an intact file of any layout; 0 if it is corrupt.</summary>
+    /// <summary>
+    /// Returns the version field of an identity file, even if the rest of its layout is unknown to this release.
+    /// Returns 0 if the file is corrupt.
+    /// </summary>
     public static int VersionOf(ReadOnlySpan<byte> input)
     {
         if (input.Length < ChecksumAt + 4 || !input.StartsWith(Magic))

@@ -22,8 +22,10 @@ internal sealed class AttemptTimeout : IDisposable
     private volatile bool _isReceiving;
     private volatile bool _hasUploaded;
 
-    /// <param name="limit">The attempt's share of the call's time.</param>
-    /// <param name="clock">The call's clock; null for a fixed timeout that is never extended.</param>
+    /// <param name="limit">The timeout of this attempt, which is a part of the whole call's timeout.</param>
+    /// <param name="clock">
+    /// Tracks the time left for the whole call; null for a fixed timeout that is never extended.
+    /// </param>
     public AttemptTimeout(TimeSpan limit, CallClock? clock, Endpoint endpoint, TimeProvider time)
     {
         _limit = limit;
@@ -46,9 +48,9 @@ internal sealed class AttemptTimeout : IDisposable
         : _limit + TimeSpan.FromSeconds(requestBytes / SlowBytesPerSecond);
 
     /// <summary>
-    /// Extends the timeout during an upload, and adds time for the bytes that may still be in buffers. A buffered write
-    /// does not prove that the endpoint is alive, so that addition stops at half of the call's remaining time, which
-    /// leaves time to try other endpoints.
+    /// Extends the timeout while a request is being uploaded, with extra time for the bytes that may still be in send
+    /// buffers. The extra time is capped at half of the call's remaining time. A buffered write does not prove that the
+    /// endpoint is alive, so time must remain to try other endpoints.
     /// </summary>
     public void OnSending(int bytesSent)
     {
@@ -86,8 +88,9 @@ internal sealed class AttemptTimeout : IDisposable
 
     private void OnDue()
     {
-        // Keep waiting while the endpoint delivers other data, because a connection does not interleave its responses
-        // fairly. The response to a large write may even be queued behind that write's watch event.
+        // Do not time out while other data is arriving from the endpoint, because one response can be stuck behind
+        // others on the same connection. For example, the response to a large write may be queued behind the watch
+        // event for that write.
         if ((_isReceiving || _hasUploaded) && _endpoint.IsReceiving && _clock?.Left > TimeSpan.Zero)
         {
             Extend(_limit);
@@ -100,7 +103,7 @@ internal sealed class AttemptTimeout : IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // The attempt has just ended.
+            // The attempt has just ended and disposed this object, so there is nothing to cancel.
         }
     }
 }

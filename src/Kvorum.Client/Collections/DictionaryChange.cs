@@ -6,7 +6,8 @@ namespace Kvorum.Client;
 /// The key left the dictionary: it was deleted, expired, or overwritten with a value that cannot be deserialized.
 /// </param>
 /// <param name="Revision">
-/// The revision of the change. For a removal detected by reloading, a revision at which the key was absent.
+/// The revision of the change. If a removal was detected only by reloading the dictionary, this is some revision at
+/// which the key was absent.
 /// </param>
 public sealed record DictionaryChange<TValue>(string Key, TValue Value, bool IsRemoved, long Revision)
     where TValue : notnull

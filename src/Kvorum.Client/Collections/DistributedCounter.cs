@@ -18,7 +18,8 @@ public sealed class DistributedCounter
     private const int WaitingMax = 100_000;
 
     /// <summary>
-    /// The number of write conflicts after which a batch of additions fails. With back-off, they take about 10 s.
+    /// The number of write conflicts after which a batch of additions fails. With back-off, that many attempts take
+    /// about 10 s.
     /// </summary>
     private const int TriesMax = 1_000;
 
@@ -146,7 +147,7 @@ public sealed class DistributedCounter
             }
 
             _last = ToReading(result.Steps[0].Item);
-            if (tries > 0) // No back-off at first, because the cached total may simply have been stale.
+            if (tries > 0) // Skip the back-off after the first conflict: the cached total may have been stale.
             {
                 var pause = TimeSpan.FromMilliseconds(
                     Random.Shared.NextDouble() * Math.Min(PauseMillisecondsMax, 2 * tries));
@@ -178,7 +179,8 @@ public sealed class DistributedCounter
     private readonly record struct Reading(long Number, long Revision, Bytes Stored = default)
     {
         /// <summary>
-        /// Conditions that the key is unchanged. They include the value, because a revision can recur after a restore.
+        /// Returns the transaction conditions that check that the key is unchanged. They compare the value as well as
+        /// the revision, because a revision number can be reused after a restore from a backup.
         /// </summary>
         public Condition[] IsUnchanged(Bytes key) => Revision == 0
             ? [Condition.Missing(key)]

@@ -8,33 +8,34 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-// This part serializes the public fields that the caller's JSON contract omits. Release 0.3 ignored them, so a field
-// that cannot be serialized must not make the serialization throw.
+// This part of the class serializes the public fields that the caller's serializer settings would omit. Release 0.3
+// ignored such fields, so for compatibility a field that cannot be serialized must not cause an exception.
 internal sealed partial class JsonRecording
 {
     /// <summary>
-    /// The maximum number of references to enclosing objects in one serialization. A densely linked object graph has
-    /// too many paths to follow them all.
+    /// The maximum number of back references (from an object to an object that contains it) in one serialization. The
+    /// limit is needed because a densely linked object graph has too many paths to follow them all.
     /// </summary>
     private const int BackReferencesMax = 100_000;
 
     /// <summary>
-    /// The name of each outermost public field, by its offset in <see cref="Whole"/>. <c>_fields</c> holds the name and
-    /// JSON of each field that was then cut out.
+    /// <c>_starts</c> maps an offset in <see cref="Whole"/> to the name of the public field that starts there, for
+    /// fields that are not nested in another such field. <c>CutFields</c> removes these fields from the JSON, and
+    /// stores the name and JSON of each in <c>_fields</c>.
     /// </summary>
     private readonly Dictionary<long, string> _starts = [];
     private readonly List<(string Name, string Json)> _fields = [];
 
     /// <summary>
-    /// The writer that produces <see cref="Whole"/>. While a field is serialized with indentation, it is that field's
-    /// own writer.
+    /// The writer that produces <see cref="Whole"/>. While a field is being serialized separately with indentation,
+    /// this temporarily refers to the writer for that field instead.
     /// </summary>
     private Utf8JsonWriter? _output;
     private JsonSerializerOptions? _options;
 
     /// <summary>
-    /// The separately serialized JSON of the field that is written next. <c>Owner</c> is the writer whose depth its
-    /// indentation matches, if any.
+    /// The JSON of the next field to write, which has already been serialized into a separate buffer. <c>Owner</c> is
+    /// the writer for whose nesting depth that JSON was indented, if any.
     /// </summary>
     private (byte[]? Json, bool IsIndented, Utf8JsonWriter? Owner) _field;
     private int _fieldDepth;
@@ -42,20 +43,20 @@ internal sealed partial class JsonRecording
     private int _backReferences;
 
     /// <summary>
-    /// The JSON without the added public fields, as the caller's contract would write it. If the value has no such
-    /// fields, this is the same array as <see cref="Whole"/>.
+    /// The JSON that the caller's serializer settings would produce, without the public fields that this class adds. If
+    /// the value has no such fields, this is the same array as <see cref="Whole"/>.
     /// </summary>
     public byte[] Plain { get; private set; } = [];
 
     /// <summary>
-    /// Whether some fields could not be cut from <see cref="Plain"/>. This happens if a converter wrote them to its own
-    /// buffer, so that their offsets are unknown.
+    /// Whether <see cref="Plain"/> still contains some of the added public fields, because they could not be removed.
+    /// This happens if a converter wrote them to its own buffer, so that their offsets are unknown.
     /// </summary>
     public bool HasUncutFields => _fields.Count < _fieldCount;
 
     /// <summary>
-    /// Recomputes <see cref="Plain"/> by serializing the value again with the caller's contract. This removes the
-    /// fields that could not be cut out.
+    /// Recomputes <see cref="Plain"/> by serializing the value again with the caller's own type info. This gets rid of
+    /// the added public fields that <c>CutFields</c> could not remove from the JSON.
     /// </summary>
     /// <returns>False if the serialization threw.</returns>
     public bool TryCompletePlain<T>(T value, JsonTypeInfo<T> given)
@@ -73,8 +74,8 @@ internal sealed partial class JsonRecording
         _fieldCount == copy._fieldCount && Whole.AsSpan().SequenceEqual(copy.Whole);
 
     /// <summary>
-    /// Whether the copy's public fields have the same JSON as this value's. A field that was omitted from this value
-    /// may be null in the copy.
+    /// Whether the public fields of <c>copy</c> have the same JSON as those of this recording. A field that is omitted
+    /// from this recording is allowed to be null in <c>copy</c>.
     /// </summary>
     public bool HasFieldsOf(JsonRecording copy)
     {
@@ -95,9 +96,9 @@ internal sealed partial class JsonRecording
         var hasConverter = field.CustomConverter is not null
             || options.Converters.Any(converter => converter.CanConvert(field.PropertyType));
 
-        // Serialize the field separately if possible. That is not possible with a custom converter, number handling or
-        // extension data, which apply only while the field is written as part of its owner. The same holds for
-        // reference tracking, but that does not affect scalars.
+        // Serialize the field into a separate buffer if possible. That is not possible if it has a custom converter,
+        // number handling or extension data, because these settings apply only while the field is written as part of
+        // its owner. Reference tracking has the same restriction, except for scalars, which it does not affect.
         var isApart = field is { CustomConverter: null, NumberHandling: null, IsExtensionData: false }
             && type.NumberHandling is null
             && (options.ReferenceHandler is null || IsScalar(field.PropertyType, given));
@@ -111,7 +112,8 @@ internal sealed partial class JsonRecording
             && now.Mark(field.Name, isWritten: value is null
                 || ((hasConverter || !IsBehaviour(value)) && (!isApart || now.TryWrite(field, value))));
 
-        // Apply the options that ignore members here, because setting ShouldSerialize overrides them.
+        // Check the serializer's ignore options here, because the serializer no longer applies them once
+        // ShouldSerialize is set.
         bool IsWanted(object? value) => !isIgnored
             && (options.DefaultIgnoreCondition is JsonIgnoreCondition.Never
                 || !Equals(value, options.DefaultIgnoreCondition is JsonIgnoreCondition.WhenWritingNull ? null : none));
@@ -207,8 +209,9 @@ internal sealed partial class JsonRecording
             _open.RemoveRange(depth, _open.Count - depth);
             Notes.RemoveRange(noteCount, Notes.Count - noteCount);
 
-            // Record the field as lost, unless it refers to a parent, which is not part of the value. A parent is
-            // recognized by a collection in it that contains one of the objects enclosing this field.
+            // Record that the field cannot be stored, unless it is only a reference to a parent object, which is not
+            // part of the value. An object counts as a parent if one of its collections contains an object that
+            // encloses this field.
             if (!(e is CycleException cycle && value is not IEnumerable && IsOpen(cycle.Item)))
             {
                 Note($"the field '{field.Name}' cannot be stored. Mark it [JsonIgnore]. {e.Message}", value);
@@ -223,8 +226,8 @@ internal sealed partial class JsonRecording
     }
 
     /// <summary>
-    /// Serializes a field's value, already indented to the depth of its owner. Indenting the text afterwards would also
-    /// change any raw JSON that a converter wrote.
+    /// Serializes a field's value with the indentation that it needs inside the object that owns the field. Indenting
+    /// the text afterwards would be wrong, because that would also change any raw JSON that a converter wrote.
     /// </summary>
     private (byte[] Json, bool IsIndented, Utf8JsonWriter? Owner) Serialize(object value, JsonTypeInfo type)
     {
@@ -255,8 +258,9 @@ internal sealed partial class JsonRecording
     }
 
     /// <summary>
-    /// Writes the separately serialized field to the output. It is copied as raw text where possible, because parsing
-    /// would change its escaping, and a set member is identified by its exact bytes.
+    /// Writes the separately serialized field to the output. Where possible it is copied as raw text, because parsing
+    /// it would change its escaping. That matters because the members of a distributed set are identified by their
+    /// exact bytes.
     /// </summary>
     private void Insert(Utf8JsonWriter writer)
     {
@@ -277,7 +281,8 @@ internal sealed partial class JsonRecording
             return;
         }
 
-        // A converter uses its own buffer or options, so the field was indented for another depth. Adjust that.
+        // Re-indent the field's JSON for this writer's depth. It was indented for a different depth, because a
+        // converter uses its own buffer or options.
         var text = Encoding.UTF8.GetString(json ?? [])
             .Replace(owner is null ? "\n" : LineStartOf(owner), LineStartOf(writer), StringComparison.Ordinal);
         writer.WriteRawValue(text, skipInputValidation: true);
@@ -336,8 +341,8 @@ internal sealed partial class JsonRecording
     private sealed class CycleException(object? item) : Exception("It contains a cycle.")
     {
         /// <summary>
-        /// The enclosing object that was found again as an item of a collection; null if a member referred to it
-        /// directly.
+        /// The object that caused the cycle, if it was reached again as an item of a collection inside itself. It is
+        /// null if a field or property referred back to the object directly.
         /// </summary>
         public object? Item => item;
     }

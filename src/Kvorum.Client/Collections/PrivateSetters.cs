@@ -5,14 +5,15 @@ using System.Text.Json.Serialization.Metadata;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Lets deserialization use non-public setters. Such a setter is called only if the property would otherwise not have
-/// the stored value, for example from the constructor.
+/// Lets deserialization use non-public setters. Such a setter is called only if the property does not get its value
+/// from the JSON in some other way, such as through the constructor.
 /// </summary>
 internal static class PrivateSetters
 {
     /// <summary>
-    /// Decides whether the deserialization on this thread calls a setter. Its argument is a function that later checks
-    /// whether the property has the stored value. If this is null, all setters are called.
+    /// A callback that decides whether the deserialization running on this thread should call a non-public setter. If
+    /// the field is null, all setters are called. The callback receives a function that it can call later to check
+    /// whether the property ended up with the value from the JSON.
     /// </summary>
     [ThreadStatic]
     private static Func<Func<bool>, bool>? _isNeeded;
@@ -33,8 +34,9 @@ internal static class PrivateSetters
 
     public static T? Read<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)
     {
-        // Deserialize repeatedly, starting without any non-public setter and enabling those whose values were not
-        // restored. A setter call is identified by its position in the call order, which is the same in every pass.
+        // Deserialize in several passes. The first calls no non-public setter. Each later pass also calls the setters
+        // of the properties that did not get their value from the JSON. A setter call is identified by its position in
+        // the order of calls, which is the same in every pass.
         var outer = _isNeeded;
         var calls = new List<Func<bool>>();
         var needed = new HashSet<int>();
@@ -60,7 +62,7 @@ internal static class PrivateSetters
         }
         catch (Exception) when (calls.Count > 0)
         {
-            _isNeeded = null; // Retry with all setters: the type's own code may depend on a skipped value.
+            _isNeeded = null; // Retry and call every setter: the type may rely on a setter that was skipped.
             return JsonSerializer.Deserialize(json, type);
         }
         finally

@@ -8,12 +8,14 @@ namespace Kvorum.Client;
 internal enum ItemState
 {
     /// <summary>
-    /// The item has its original key. Ids in other formats, such as release 0.4's random ones, also have this state.
+    /// The item still has the key under which it was enqueued. Items whose ids have another format, such as the random
+    /// ids of release 0.4, are also considered to be in this state.
     /// </summary>
     Enqueued = 0,
 
     /// <summary>
-    /// The item is reserved while the lease in its id exists, without a marker key under <c>taken/</c>.
+    /// A consumer has reserved the item. The item's id contains a lease id, and the reservation lasts as long as that
+    /// lease. No marker key under <c>taken/</c> is used.
     /// </summary>
     Held = 1,
 
@@ -24,8 +26,9 @@ internal enum ItemState
 }
 
 /// <summary>
-/// A queue item's id: the last 36 hexadecimal digits of its key (docs/formats.md). An item changes state by moving to
-/// another key. All ids have the same length, so no quota refuses such a move.
+/// A queue item's id: the last 36 hexadecimal digits of its key (docs/formats.md). The id encodes the item's state, so
+/// an item changes state by moving to another key. All ids have the same length, so such a move needs no extra space
+/// and cannot be refused by a quota.
 /// </summary>
 /// <param name="Order">
 /// The sort key. For a held item it is the lease id, and for an item that returned to the front of the queue it is the
@@ -47,8 +50,8 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
     private const string Zeros = "00000000000";
 
     /// <summary>
-    /// The prefix of timestamped ids. The 4 mimics a UUID's version digit, by which every release of <c>kvorum undo</c>
-    /// recognizes a queue item.
+    /// The prefix of ids that contain a timestamp. The digit 4 is at the position of a UUID's version digit, because
+    /// every release of <c>kvorum undo</c> checks that digit to recognize a key as a queue item.
     /// </summary>
     private const string Stamped = Zeros + "04";
 
@@ -62,10 +65,15 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
     private const int RandomBits = 20;
     private const long AttemptsMax = 0xffffff;
 
-    /// <summary>When the retry delay ends or the item became a dead letter, by the writing consumer's clock.</summary>
+    /// <summary>
+    /// The time at which the item's retry delay ends, or at which it became a dead letter. It comes from the clock of
+    /// the consumer that wrote this id.
+    /// </summary>
     public DateTimeOffset Time => DateTimeOffset.FromUnixTimeMilliseconds(Order >>> RandomBits);
 
-    /// <summary>Whether the item, once it is available, keeps its position ahead of the waiting items.</summary>
+    /// <summary>
+    /// Whether the item goes to the front of the queue, ahead of the waiting items, when it becomes available again.
+    /// </summary>
     public bool IsAtFront => this is { State: ItemState.Retry, Order: <= StampMax }
         or { State: ItemState.Held, Attempts: < QueueWriter.AttemptsInPlace };
 
@@ -87,7 +95,10 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
                 : default;
     }
 
-    /// <summary>Returns a dead letter's number of attempts; null if its id lacks it, as in release 0.4.</summary>
+    /// <summary>
+    /// Returns how many attempts were made to process a dead letter. Returns null if its id does not contain the
+    /// number, as with ids written by release 0.4.
+    /// </summary>
     public static long? DeadAttemptsOf(ReadOnlySpan<byte> key) =>
         Of(key) is { State: ItemState.Dead } id ? id.Attempts : null;
 
@@ -97,7 +108,10 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
     /// <summary>The common prefix of all ids with this timestamp.</summary>
     public static string First(long stamp) => string.Create(CultureInfo.InvariantCulture, $"{Stamped}{stamp:x12}");
 
-    /// <summary>Generates the random id prefix for one enqueue call. Each item appends its four-digit index.</summary>
+    /// <summary>
+    /// Generates the id prefix that all items of one enqueue call share: the timestamp followed by random digits. An
+    /// item's id is this prefix plus its four-digit index within the call.
+    /// </summary>
     public static string Draw(long stamp) => string.Create(
         CultureInfo.InvariantCulture, $"{First(stamp)}{RandomNumberGenerator.GetInt32(1 << 28):x7}");
 

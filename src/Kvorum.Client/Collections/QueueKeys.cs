@@ -1,7 +1,9 @@
 namespace Kvorum.Client;
 
-/// <summary>A change that made an item available, or that took, delayed or removed it.</summary>
-/// <param name="Marker">The key of the item's reservation.</param>
+/// <summary>
+/// A change in a queue item's availability: the item became available, or it was reserved, delayed or removed.
+/// </summary>
+/// <param name="Marker">The item's marker key under <c>taken/</c>.</param>
 internal readonly record struct ItemChange(Bytes Marker, long Revision, bool IsFree);
 
 /// <summary>The keys of a queue (docs/formats.md).</summary>
@@ -12,8 +14,8 @@ internal sealed class QueueKeys(string name)
     public Bytes Items { get; } = $"{name}/items/";
 
     /// <summary>
-    /// The prefix of the marker keys, which reserve or delay items. Consumers of every release skip an item while a key
-    /// with its id exists under this prefix.
+    /// The prefix of the marker keys. A marker key shows that the item with the same id is reserved or delayed.
+    /// Consumers from every Kvorum release skip an item while its marker key exists.
     /// </summary>
     public Bytes Taken { get; } = $"{name}/taken/";
 
@@ -23,13 +25,14 @@ internal sealed class QueueKeys(string name)
     public KeyRange Watched => KeyRange.Between(Items, KeyRange.Prefix(Taken).End);
 
     /// <summary>
-    /// The range of items that still have their original, timestamped key. Key order is queue order here.
+    /// The key range of the items that still have the timestamped key under which they were enqueued. In this range,
+    /// keys sort in the order of the queue.
     /// </summary>
     public KeyRange Enqueued => KeyRange.Between(Items, Join(Items, QueueId.First(ItemState.Held)));
 
     /// <summary>
-    /// The range of <see cref="ItemState.Held"/> items, followed by failed items in the order in which their retry
-    /// delays expire.
+    /// The key range that holds the items reserved by consumers (<see cref="ItemState.Held"/>), and after them the
+    /// failed items that await a retry. The failed items are sorted by the end of their retry delay.
     /// </summary>
     public KeyRange Scheduled => KeyRange.Between(Enqueued.End, Join(Items, QueueId.First(ItemState.Dead)));
 
@@ -42,8 +45,8 @@ internal sealed class QueueKeys(string name)
     public static Bytes After(Bytes key) => (byte[])[.. key.Span, 0];
 
     /// <summary>
-    /// Returns the number of the item's next attempt. Each take rewrites the item's key, so the key's version counts
-    /// the attempts since the item last moved.
+    /// Returns the number of the next attempt to process the item. A consumer rewrites the item's key each time it
+    /// takes the item, so the key's version counts the attempts since the item moved to this key.
     /// </summary>
     public static long AttemptOf(KeyValue item) => QueueId.Of(item.Key.Span).Attempts + item.Version;
 
@@ -63,8 +66,9 @@ internal sealed class QueueKeys(string name)
         where isItem || change.Key.Span.StartsWith(Taken.Span)
         let isFree = isItem != change.IsDelete
 
-        // Within a revision, apply the changes that make an item unavailable last. An item that is written together
-        // with its reservation marker, or deleted together with it, must not end up as available.
+        // Within one revision, sort the changes that make an item unavailable after those that make it available.
+        // Otherwise an item that is written or deleted in the same revision as its reservation marker could end up as
+        // available.
         orderby change.Revision, isFree descending
         select new ItemChange(isItem ? MarkerOf(change.Key) : change.Key, change.Revision, isFree);
 

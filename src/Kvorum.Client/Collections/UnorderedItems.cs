@@ -1,25 +1,32 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// Finds the oldest items with random ids, as releases up to 0.4 enqueue them. That requires a scan of all such items,
-/// so the result is cached until it is consumed. Thread-safe.
+/// Finds the oldest of the queue items that have random ids. Releases up to 0.4 enqueue items with such ids. Finding
+/// the oldest requires a scan of all these items, so the scan's result is cached until the items in it have been
+/// consumed. Thread-safe.
 /// </summary>
 internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
 {
-    /// <summary>The number of keys that one scan returns, not counting taken items.</summary>
+    /// <summary>
+    /// The maximum number of keys that one scan returns, not counting items that consumers have reserved.
+    /// </summary>
     private const int ScanKeysMax = 1_024;
 
-    /// <summary>The number of items checked per transaction. Each takes two of its 128 operations.</summary>
+    /// <summary>
+    /// The number of items checked per transaction. A transaction may have 128 operations, and each item needs two.
+    /// </summary>
     private const int CheckKeysMax = 64;
 
     private static readonly ListOptions KeysOnly = new() { IsKeysOnly = true };
 
     private Scan _scan = new([], 0, default);
 
-    /// <param name="rival">The queue position of the first item whose id is not random.</param>
+    /// <param name="rival">
+    /// The queue position of the first item that has an ordered id rather than a random one.
+    /// </param>
     /// <returns>
-    /// The first available items with their queue positions, and the position up to which the scan has found every item
-    /// that was never taken.
+    /// <c>Places</c> holds the first available items with their queue positions. <c>KnownTo</c> is the position up to
+    /// which the scan is complete: it found every earlier item that no consumer has ever taken.
     /// </returns>
     public async Task<(List<(KeyValue Item, long Place)> Places, long KnownTo)> ReadAsync(
         long rival, IReadOnlySet<Bytes> skipped, CancellationToken cancel)
@@ -58,20 +65,25 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
     }
 
     /// <summary>
-    /// An item's position: its create revision for the first two attempts, and its mod revision afterwards.
+    /// Returns an item's position in the queue. That is its create revision during the first two attempts to process
+    /// it, and its mod revision afterwards.
     /// </summary>
     private static long PositionOf(KeyValue item) =>
         item.Version > QueueWriter.AttemptsInPlace ? item.ModRevision : item.CreateRevision;
 
     /// <summary>
-    /// Whether a marker represents a retry delay. Release 0.4 rewrites the marker when an attempt fails.
+    /// Whether an item's marker key means that the item is waiting for a retry, rather than reserved. Release 0.4
+    /// rewrites the marker when an attempt fails, so its version is then above 1.
     /// </summary>
     private static bool IsDelay(KeyValue? marker) => marker is { Version: > 1 };
 
     private static (List<(KeyValue, long)>, long) Result(IEnumerable<KeyValue> free, long knownTo) =>
         ([.. free.OrderBy(PositionOf).Take(QueueReader.FrontMax).Select(item => (item, PositionOf(item)))], knownTo);
 
-    /// <returns>The first available items, and the keys that should stay cached.</returns>
+    /// <returns>
+    /// <c>Free</c> holds the first items in <c>known</c> that are still available. <c>Keys</c> is <c>known</c> without
+    /// the items that were found to be deleted or waiting for a retry.
+    /// </returns>
     private async Task<(List<KeyValue> Free, Bytes[] Keys)> CheckAsync(Bytes[] known, CancellationToken cancel)
     {
         var free = new List<KeyValue>();

@@ -25,7 +25,8 @@ public readonly record struct KeyRange(Bytes From, Bytes End)
     public static KeyRange Between(Bytes from, Bytes end) => new(from, end);
 
     /// <summary>
-    /// Returns the first key after all keys with the prefix, by incrementing its last byte below 0xFF.
+    /// Returns the smallest key that sorts after all keys with the prefix. It increments the prefix's last byte that is
+    /// not 0xFF, and drops the bytes after it.
     /// </summary>
     private static Bytes EndOf(Bytes prefix)
     {

@@ -10,7 +10,9 @@ namespace Kvorum.Client;
 /// </summary>
 internal sealed class ClientLeases(RetryingInvoker invoker)
 {
-    /// <summary>The most leases that wait for revocation. Any more are left to expire.</summary>
+    /// <summary>
+    /// The maximum number of leases that can be queued for revocation. Further leases are left to expire.
+    /// </summary>
     private const int WaitingMax = 10_000;
 
     private const int ClosingCallsMax = 64;
@@ -26,7 +28,10 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     /// </summary>
     private readonly Dictionary<long, Func<Task>> _ending = [];
 
-    /// <summary>The leases that the client's disposal left to expire. Nothing revokes them afterwards.</summary>
+    /// <summary>
+    /// The leases that were deliberately not revoked when the client was disposed, so that they expire instead. Later
+    /// attempts to revoke them do nothing.
+    /// </summary>
     private readonly ConcurrentDictionary<long, bool> _expiring = new();
 
     private volatile bool _leavesLocks;
@@ -60,7 +65,9 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         return id;
     }
 
-    /// <summary>Revokes a lease. After the client's timeout, retries continue in the background.</summary>
+    /// <summary>
+    /// Revokes a lease. If that does not succeed within the client's timeout, it is retried in the background.
+    /// </summary>
     public async Task RevokeAsync(long id)
     {
         lock (_lock)
@@ -96,7 +103,7 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         }
     }
 
-    /// <summary>Removes a lease from those that the client's disposal revokes.</summary>
+    /// <summary>Removes a lease from the set of leases to revoke when the client is disposed.</summary>
     public void Forget(long id)
     {
         lock (_lock)
@@ -109,10 +116,10 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     public void LeaveLocksToExpire() => _leavesLocks = true;
 
     /// <summary>
-    /// Cancels the client's calls, notifies the owners of the leases that end with the client, and then revokes those
-    /// leases. The task never fails.
+    /// Cancels the client's calls. For the leases that must end when the client is disposed, it notifies their owners
+    /// and then revokes them. The task never fails.
     /// </summary>
-    /// <param name="limit">How long the caller waits before it closes the connections.</param>
+    /// <param name="limit">How long the caller will wait for this task before it closes the connections.</param>
     public Task CloseAsync(TimeSpan limit)
     {
         invoker.BeginClosing();
@@ -122,8 +129,9 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
             ending = [.. _ending];
         }
 
-        // Start every lease's preparation, and revoke first the leases whose preparation is complete. A hanging grant
-        // or callback then delays no other lease.
+        // Each lease has an action that must complete before the lease is revoked. Start all these actions, and first
+        // revoke the leases whose action has already completed. That way, a hanging grant or callback delays no other
+        // lease.
         var left = ending.Select(one => (Id: one.Key, Ready: one.Value())).OrderBy(one => !one.Ready.IsCompleted);
         var options = new ParallelOptions { MaxDegreeOfParallelism = ClosingCallsMax };
         return ending.Length == 0 ? Task.CompletedTask : Parallel.ForEachAsync(left.ToList(), options, async (one, _) =>
@@ -172,8 +180,9 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     }
 
     /// <summary>
-    /// Grants a lease. Cancellation stops only the wait: the request continues, and the lease is revoked afterwards. If
-    /// the request were cancelled, the revocation could arrive before it and leave the lease behind.
+    /// Grants a lease. Cancellation only stops the caller from waiting: the grant request continues, and the lease is
+    /// revoked once it completes. If the request itself were cancelled, the revocation could overtake it, and the lease
+    /// would be left behind.
     /// </summary>
     /// <returns>The time to live that was granted.</returns>
     private async Task<TimeSpan> GrantAsync(long id, TimeSpan ttl, CallOptions? options, CancellationToken cancel)
@@ -206,7 +215,9 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         }
     }
 
-    /// <summary>Sends a grant. If it fails, the lease does not exist or will be revoked.</summary>
+    /// <summary>
+    /// Sends a LeaseGrant request. If this method throws, either the lease was not created or it will be revoked.
+    /// </summary>
     private async Task<TimeSpan> SendGrantAsync(long id, long seconds, CallOptions? options)
     {
         var timeout = options?.Timeout;
@@ -222,13 +233,13 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
             }
             catch (KvorumRefusedException e) when (e.Causes is FailureCauses.LeaseExists)
             {
-                exists = true; // Random 63-bit ids do not collide, so this grant was sent twice.
+                exists = true; // An earlier attempt created the lease, since random 63-bit ids do not collide.
             }
 
             if (method.IsHedged)
             {
-                // Do not read the granted TTL, because a hedged grant has no time for another request. Assuming the
-                // requested TTL is safe, because a node grants at least that much.
+                // Do not ask the cluster for the granted TTL, because a hedged grant is too urgent to wait for another
+                // request. It is safe to assume the requested TTL, because a node grants at least that much.
                 return TimeSpan.FromSeconds(seconds);
             }
 

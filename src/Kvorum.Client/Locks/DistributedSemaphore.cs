@@ -6,11 +6,12 @@ namespace Kvorum.Client;
 /// </summary>
 /// <remarks>
 /// <para>At every revision the number of holders is within the limit, and the cluster refuses guarded writes
-/// (<see cref="HeldLock.CommitAsync"/>) from former holders. A failed holder loses its slot after its time to
-/// live.</para>
+/// (<see cref="HeldLock.CommitAsync"/>) from former holders. A holder that crashes loses its slot when its lease
+/// expires.</para>
 /// <para>A paused holder may not learn in time that it has lost its slot. All participants must use the same limit,
-/// because one with a higher limit admits itself beyond the others'.</para>
-/// <para>A release wakes every waiter for one small read, whereas a lock's release wakes only one.</para>
+/// because a participant with a higher limit would acquire a slot even when the others' limit has been reached.</para>
+/// <para>Releasing a slot wakes all waiters, and each then makes one small read. Releasing a lock, in contrast, wakes
+/// only one waiter.</para>
 /// </remarks>
 public sealed class DistributedSemaphore
 {
@@ -20,8 +21,9 @@ public sealed class DistributedSemaphore
     /// <param name="name">Holders and waiters have keys under <c>NAME/</c>. No lock may use this name.</param>
     /// <param name="holdersMax">The maximum number of holders: at least 1, and equal for all participants.</param>
     /// <param name="ttl">
-    /// How long a failed holder keeps its slot. A live holder survives a pause or disconnection of about two thirds of
-    /// this. Default <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
+    /// How long a holder keeps its slot after it has crashed. A running holder keeps its slot through a pause or
+    /// disconnection of up to about two thirds of this time. The default is <see cref="DistributedLock.DefaultTtl"/>.
+    /// It is rounded up to whole seconds.
     /// </param>
     public DistributedSemaphore(KvorumClient client, string name, int holdersMax, TimeSpan? ttl = null)
     {
@@ -35,14 +37,18 @@ public sealed class DistributedSemaphore
     }
 
     /// <summary>
-    /// Waits without a time limit and acquires a slot. Cancelling leaves the queue. A waiter that is paused or
-    /// disconnected for longer than the time to live queues again. An outage does not end the wait.
+    /// Waits without a time limit and acquires a slot. Cancelling the call removes the caller from the queue of
+    /// waiters. A waiter that is paused or disconnected for longer than the lease's time to live joins the queue again.
+    /// A cluster outage does not end the wait.
     /// </summary>
     public async Task<HeldLock> AcquireAsync(CancellationToken cancel = default) =>
         // An infinite wait never returns null.
         (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false))!;
 
-    /// <summary>Tries to acquire a slot within <paramref name="wait"/>. Zero acquires one only if it is free.</summary>
+    /// <summary>
+    /// Tries to acquire a slot within <paramref name="wait"/>. With a zero wait, it succeeds only if a slot is free
+    /// right away.
+    /// </summary>
     /// <returns>The held slot, or null on timeout.</returns>
     /// <remarks>
     /// The wait ends on time even during an outage, except that each request gets at least a second. With a zero wait,

@@ -2,7 +2,9 @@ using System.Diagnostics;
 
 namespace Kvorum.Client;
 
-/// <summary>Creates the trace span for acquiring a lock. Like the span of a call, it contains no keys.</summary>
+/// <summary>
+/// Creates the trace span for acquiring a lock. Like the client's other spans, it does not record any key names.
+/// </summary>
 internal static class LockSpans
 {
     private static readonly ActivitySource Source = new("Kvorum.Client");

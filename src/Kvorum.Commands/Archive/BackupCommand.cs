@@ -59,7 +59,8 @@ internal static class BackupCommand
                 }
                 catch (ArchiveException e)
                 {
-                    // Continue with the other timelines, because each may have its own encryption key.
+                    // Go on to verify the archive's other timelines (one folder per cluster), because each may have its
+                    // own encryption key.
                     problems.Add(e.Message);
                 }
             }
@@ -71,7 +72,10 @@ internal static class BackupCommand
         return Print(parsed.Format(), surveys, backups, problems, success);
     }
 
-    /// <summary>Lists a location's timelines and scheduled backups. A directory may hold both.</summary>
+    /// <summary>
+    /// Lists the archive timelines (one folder per cluster) and the scheduled backup files at a location. A directory
+    /// may hold both.
+    /// </summary>
     private static (IReadOnlyList<Survey>, IReadOnlyList<ScheduledBackup>) Contents(
         ArchiveSource archive, CancellationToken stop)
     {
@@ -83,7 +87,8 @@ internal static class BackupCommand
     {
         var timelines = Timeline.All(archive.Store, stop);
 
-        // The scan applies --timeline, and throws a helpful error if no timeline is found.
+        // Call Survey if --timeline is given or no timeline was found: it filters by that option, and throws a helpful
+        // error if there is no timeline.
         timelines = timelines.Count > 0 && archive.TimelineName is null
             ? timelines
             : [.. archive.Survey(stop).Select(survey => survey.Timeline)];

@@ -3,7 +3,10 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Auth;
 
-/// <summary>Sets root's password by proving write access to a data directory.</summary>
+/// <summary>
+/// Resets the root user's password. Instead of logging in, it proves to a node that the caller can write to that node's
+/// data directory.
+/// </summary>
 internal static class RootRecovery
 {
     public static async Task ResetAsync(

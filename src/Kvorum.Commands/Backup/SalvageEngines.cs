@@ -6,13 +6,15 @@ using Kvorum.Storage;
 namespace Kvorum.Commands.Backup;
 
 /// <summary>
-/// Opens the storage engines for a salvage in a scratch directory. The node's database is copied there first, because
-/// RocksDB writes to every database that it opens.
+/// Opens the storage engines that are used to salvage a node's data, in a scratch directory. The node's database is
+/// first copied there, because RocksDB writes to every database that it opens.
 /// </summary>
-/// <param name="source">The node's engine directory, which a node with the memory engine lacks.</param>
+/// <param name="source">The node's engine directory. It does not exist if the node uses the in-memory engine.</param>
 internal sealed class SalvageEngines(string source, string scratchPath, CancellationToken cancel)
 {
-    /// <summary>RocksDB's file with the name of the manifest, which lists the tables.</summary>
+    /// <summary>
+    /// The RocksDB file that holds the name of the current manifest. The manifest lists the database's SST files.
+    /// </summary>
     private const string Current = "CURRENT";
 
     private int _opened;
@@ -53,7 +55,8 @@ internal sealed class SalvageEngines(string source, string scratchPath, Cancella
         && File.Exists(Path.Combine(path, File.ReadAllText(current.FullName).TrimEnd('\n')));
 
     /// <summary>
-    /// Copies a file. File.Copy would preserve a read-only mode, and would not reveal which disk failed.
+    /// Copies a file. It avoids <c>File.Copy</c>, which would preserve a read-only file mode, and whose errors do not
+    /// show whether the source or the destination disk failed.
     /// </summary>
     private static void Copy(string from, string to)
     {

@@ -4,7 +4,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Client;
 
-/// <summary>The user that a command runs as.</summary>
+/// <summary>The command-line options that give the user name and password with which a command logs in.</summary>
 internal sealed class LoginOptions
 {
     private const string UserVariable = "KVORUM_USER";

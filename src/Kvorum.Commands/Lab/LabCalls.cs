@@ -3,17 +3,24 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Lab;
 
-/// <summary>A client for a cluster's <c>/lab</c> API, whose requests any node accepts.</summary>
+/// <summary>
+/// A client for a cluster's fault-injection API under <c>/lab</c>. Its requests can be sent to any node.
+/// </summary>
 internal sealed class LabCalls(KvorumClient client)
 {
-    /// <summary>The owner recorded on each fault, which the dashboard shows as its origin.</summary>
+    /// <summary>
+    /// The <c>owner</c> field sent with each injected fault. The dashboard displays it to show who injected the fault.
+    /// </summary>
     private const string Owner = "kvorum lab";
 
     private const string RouteNotFound = "urn:kvorum:problem:route-not-found";
     private const int NotFoundStatus = 404;
     private const int WrongStatus = 400;
 
-    /// <summary>Maps the property name at the start of a node's error message to the command-line argument.</summary>
+    /// <summary>
+    /// A node's error message starts with the name of the invalid request property. This table maps each such name to
+    /// the name of the corresponding command-line argument.
+    /// </summary>
     private static readonly (string Property, string Argument)[] Arguments =
     [
         ("from:", "FROM:"), ("to:", "TO:"), ("nodes:", "NODE:"), ("groups:", "GROUP:"), ("Fault:", "FAULT:"),

@@ -72,7 +72,7 @@ internal static partial class LockedCommand
     {
         if (OperatingSystem.IsWindows())
         {
-            process.Kill(entireProcessTree: true); // Windows cannot ask a single console program to end.
+            process.Kill(entireProcessTree: true); // Windows has no SIGTERM for a single console program.
             return;
         }
 

@@ -36,7 +36,7 @@ internal static class EndlessRun
             }
             catch (ObjectDisposedException)
             {
-                // The command has just finished.
+                // The command has just finished and disposed the token source, so there is nothing to cancel.
             }
         }
     }

@@ -9,7 +9,10 @@ internal static class PasswordFile
 
     /// <param name="source">The flag or variable that names the file.</param>
     /// <param name="path">'-' means stdin.</param>
-    /// <exception cref="UsageException">The file is unreadable, or it is unclear which password it holds.</exception>
+    /// <exception cref="UsageException">
+    /// The file is unreadable, does not have exactly one non-blank line, or that line has surrounding white space or a
+    /// control character.
+    /// </exception>
     public static string Read(string source, string path)
     {
         path = path == "-" ? "/dev/stdin" : PathArgument.Read(source, path);

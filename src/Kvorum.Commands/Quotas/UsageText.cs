@@ -23,7 +23,7 @@ internal sealed class UsageText(string format)
     public string Count(long? count) =>
         count?.ToString(_isTable ? "N0" : "D", CultureInfo.InvariantCulture) ?? (_isTable ? "-" : "");
 
-    /// <summary>Formats a usage value. A table also shows its limit, as in "3 of 10".</summary>
+    /// <summary>Formats a usage value. In table output, the value's limit is added, as in "3 of 10".</summary>
     public string Of(long used, long? max, Func<long?, string> show) =>
         _isTable && max is not null ? $"{show(used)} of {show(max)}" : show(used);
 

@@ -2,9 +2,9 @@ using Kvorum.Protocol.Units;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>A well-formed number that is outside its setting's range.</summary>
+/// <summary>Thrown for a well-formed number that is outside the range allowed for its setting.</summary>
 /// <param name="nearest">
-/// The nearest allowed value, as text for the setting; null if the number is not positive.
+/// The nearest allowed value, formatted as the user would write it; null if the given number is not positive.
 /// </param>
 internal sealed class OutOfRangeException(string expected, string? nearest) : FormatException(expected)
 {
@@ -12,7 +12,8 @@ internal sealed class OutOfRangeException(string expected, string? nearest) : Fo
 }
 
 /// <summary>
-/// Parses counts, sizes and durations within limits. A <see cref="FormatException"/> names the valid input.
+/// Parses counts, sizes and durations, and checks that they are within limits. For bad input, it throws a
+/// <see cref="FormatException"/> whose message describes what is valid.
 /// </summary>
 internal static class Amount
 {
@@ -55,7 +56,8 @@ internal static class Amount
         text, Quantity.Hour, 0, RetentionMax, "hours, or a duration such as 7d, 30m or 1h30m, at most 10 years");
 
     /// <summary>
-    /// Parses a duration that must have a unit, because a bare number means milliseconds or hours in other settings.
+    /// Parses a duration, and requires a unit. A bare number would be ambiguous, because it means milliseconds in some
+    /// other settings and hours in others.
     /// </summary>
     public static TimeSpan Interval(string text) => Quantity.Milliseconds(text, 1, RetentionMax) is > 0 and var number
         && !char.IsLetter(text.TrimEnd()[^1]) && !text.Contains(':', StringComparison.Ordinal)

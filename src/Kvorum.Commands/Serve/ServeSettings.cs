@@ -41,8 +41,8 @@ internal sealed record ServeSettings
     public const string StableLeadershipVariable = "KVORUM_TEST_STABLE_LEADERSHIP";
 
     /// <summary>
-    /// The server's options, except for the data path, engine, TLS versions and lab, which
-    /// <see cref="ToServerOptions"/> adds.
+    /// The server's options, except for the data path, the storage engine, the TLS versions and fault injection.
+    /// <see cref="ToServerOptions"/> adds those.
     /// </summary>
     public ServerOptions Server { get; init; } = ServerOptions.Defaults with
     {
@@ -60,7 +60,8 @@ internal sealed record ServeSettings
     public IReadOnlyList<Uri>? InitialAdvertisePeerUrls { get; init; }
 
     /// <summary>
-    /// The requested engine; null for the data directory's engine, or the memory engine in a new directory.
+    /// The requested storage engine. If it is null, an existing data directory keeps its engine, and a new one uses the
+    /// in-memory engine.
     /// </summary>
     public EngineKind? Engine { get; init; }
 
@@ -72,17 +73,20 @@ internal sealed record ServeSettings
 
     public CompactionMode AutoCompactionMode { get; init; } = CompactionMode.Periodic;
 
-    /// <summary>The unparsed retention, whose unit depends on the mode; null to keep as much history as fits.</summary>
+    /// <summary>
+    /// The raw text of the auto-compaction retention setting, whose unit depends on <c>AutoCompactionMode</c>. Null
+    /// keeps as much history as there is space for.
+    /// </summary>
     public string? AutoCompactionRetention { get; init; }
 
     public SslProtocols TlsMinVersion { get; init; } = SslProtocols.Tls12;
 
     public SslProtocols TlsMaxVersion { get; init; } = SslProtocols.Tls13;
 
-    /// <summary>Whether the lab's fault injection is enabled.</summary>
+    /// <summary>Whether fault injection through the <c>/lab</c> routes is enabled.</summary>
     public bool HasLab { get; init; }
 
-    /// <summary>Whether the lab accepts requests from other machines.</summary>
+    /// <summary>Whether the fault-injection routes under <c>/lab</c> accept requests from other machines.</summary>
     public bool IsLabRemote { get; init; }
 
     public LogFormat LogFormat { get; init; } = LogFormat.Text;
@@ -93,8 +97,8 @@ internal sealed record ServeSettings
 
     /// <summary>
     /// Applies etcd's defaults: plaintext is allowed on any address, logs are JSON, all history is kept, and the peer
-    /// URL comes from --initial-cluster. If etcd's default data directory exists, it is used, so that its data is
-    /// detected.
+    /// URL comes from --initial-cluster. If etcd's default data directory exists, it becomes the node's data directory,
+    /// so that existing etcd data is detected.
     /// </summary>
     public ServeSettings WithEtcdDefaults(Func<string, bool> isGiven) => this with
     {
@@ -230,9 +234,9 @@ internal sealed record ServeSettings
     }
 
     /// <summary>
-    /// Updates an existing node's outdated entry in --initial-cluster. etcd ignores that flag once a node has data, so
-    /// operators often keep the old entry after a rename or a new peer URL. The entry's host and port change only if
-    /// --initial-advertise-peer-urls is given.
+    /// Corrects this node's entry in --initial-cluster if the node already has data and the entry is outdated. etcd
+    /// ignores that flag once a node has data, so operators often leave the old entry in place after changing the
+    /// node's name or peer URL. The entry's host and port are changed only if --initial-advertise-peer-urls is given.
     /// </summary>
     private IReadOnlyList<ClusterMember> UpdateOwnEntry(IReadOnlyList<ClusterMember> cluster, IReadOnlyList<Uri> own)
     {

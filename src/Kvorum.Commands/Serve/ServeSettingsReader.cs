@@ -25,9 +25,12 @@ internal static class ServeSettingsReader
         IReadOnlyDictionary<string, string> environment,
         ICollection<string> warnings) => ReadWithSources(flags, environment, warnings).Settings;
 
-    /// <summary>Reads the settings, and also returns the text and source that took precedence for each.</summary>
+    /// <summary>
+    /// Reads the settings. For each setting, it also returns the raw text that was used and where that text came from.
+    /// </summary>
     /// <param name="isReview">
-    /// True for 'kvorum config', which hides the cluster token in warnings and also validates the file's other nodes.
+    /// True when called by 'kvorum config'. Warnings then hide the cluster token, and the settings of the other nodes
+    /// in the configuration file are validated too.
     /// </param>
     public static (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
         IReadOnlyDictionary<string, string> flags,
@@ -152,7 +155,8 @@ internal static class ServeSettingsReader
         }
 
         var unknown = environment.Keys
-            // Use the last word, to also catch a name that mistakenly includes "export ", as from an env file.
+            // Check only the last word of the name. This also catches "export KVORUM_X", which a mistake in an env file
+            // can produce.
             .Where(name => UserInputText.Clean(name).Split(' ')[^1]
                 .StartsWith("KVORUM_", StringComparison.OrdinalIgnoreCase))
             .Except(ServeSettingsTable.All.Select(setting => setting.Variable))

@@ -6,8 +6,8 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Commands.Shell;
 
 /// <summary>
-/// The shell's connections to a cluster. It discovers all members from the given endpoints for failover, and repeats
-/// the discovery when none responds.
+/// The shell's connections to a cluster. Starting from the given endpoints, it discovers all members, so that it can
+/// fail over to any of them. It repeats the discovery when no known member responds.
 /// </summary>
 internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : IDisposable
 {
@@ -26,7 +26,7 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     private Uri[] _endpoints = [];
     private KvorumClient? _all;
 
-    /// <summary>The result of the latest discovery.</summary>
+    /// <summary>The status of the cluster's nodes from the most recent <c>FindAsync</c> call.</summary>
     public ClusterView View { get; private set; } = new([], null);
 
     /// <summary>The name of the node that the 'use' command selected for all calls; null for any node.</summary>
@@ -52,7 +52,8 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     }
 
     /// <summary>
-    /// Fetches the status for display, including relayed reports of nodes that only another node can reach.
+    /// Fetches the cluster's status for display. If a node cannot be reached directly, its report is fetched through
+    /// another node.
     /// </summary>
     public async Task<ClusterView> StatusAsync(CancellationToken cancel) =>
         await RelayedStatus.AddAsync(await FindAsync(cancel).ConfigureAwait(false), All(), AskMax, cancel)

@@ -100,8 +100,8 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command r
     private IReadOnlyList<string> Names(ShellCompletion completion) => [.. NamesOf(completion)];
 
     /// <summary>
-    /// Lists the first keys with a prefix. If there are more, it adds the last key, so that the common prefix of the
-    /// result is that of all matching keys.
+    /// Lists the first keys with a prefix, for Tab completion. If more keys match, it also includes the last matching
+    /// key, so that the listed keys have the same longest common prefix as all matching keys.
     /// </summary>
     private async Task<IReadOnlyList<string>> KeysAsync(string prefix)
     {

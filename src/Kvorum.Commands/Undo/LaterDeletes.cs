@@ -22,7 +22,7 @@ internal sealed class LaterDeletes : IAsyncDisposable
     private long _revision;
 
     /// <param name="matters">
-    /// Selects the keys to record, so that memory use is bounded by the number of keys to undo.
+    /// Selects the keys whose deletes are recorded, so that memory use is bounded by the number of keys to undo.
     /// </param>
     public LaterDeletes(KvorumClient cluster, KeyRange range, long previewed, Func<Bytes, bool> matters)
     {
@@ -34,12 +34,14 @@ internal sealed class LaterDeletes : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether deletes may have been missed, because history after the preview was compacted before it was read.
+    /// Whether deletes may have been missed, because revisions after the undo's preview were compacted before the watch
+    /// had read them.
     /// </summary>
     public bool IsIncomplete { get; private set; }
 
     /// <summary>
-    /// Whether the watch has seen the key deleted after the preview, at a revision below <paramref name="before"/>.
+    /// Whether the watch has seen a delete of the key at a revision after the undo's preview and below
+    /// <paramref name="before"/>.
     /// </summary>
     public bool Has(Bytes key, long before = long.MaxValue) => _deleted.TryGetValue(key, out var at) && at < before;
 

@@ -5,7 +5,8 @@ namespace Kvorum.Commands.Undo;
 /// <summary>One write that restores a key to its past state.</summary>
 /// <param name="Value">The value to write; null to delete the key.</param>
 /// <param name="ExpectedRevision">
-/// The key's modification revision in the preview; 0 if it was missing. For a move, its create revision.
+/// The key's mod revision at the time of the undo's preview; 0 if the key did not exist. If <c>IsMove</c> is set, it is
+/// the key's create revision instead.
 /// </param>
 internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long ExpectedRevision)
 {
@@ -21,9 +22,9 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Expe
     public const long Shrinking = -1;
 
     /// <summary>
-    /// The sort key that orders the changes. Only changes of equal rank share a transaction. A positive rank is the
-    /// past revision at which the key was created or queued, so that keys return in their original order. 0 is for
-    /// changes whose order does not matter.
+    /// The sort key that determines the order in which the changes are applied. Only changes of equal rank share a
+    /// transaction. A positive rank is the revision at which the key was originally created or enqueued, so that keys
+    /// are recreated in their original order. Rank 0 is for changes whose order does not matter.
     /// </summary>
     public long Rank { get; init; } = Value is null ? Deleting : 0;
 
@@ -64,24 +65,26 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Expe
     }
 
     /// <summary>
-    /// Builds the conditional write. It applies only if the key is unchanged since the preview. For a move, it applies
-    /// only if the key is missing, because <see cref="ToRemoval"/> has deleted it.
+    /// Builds a conditional write that applies only if the key is unchanged since the undo's preview. If <c>IsMove</c>
+    /// is set, the condition is instead that the key is missing, because the step from <see cref="ToRemoval"/> has
+    /// already deleted it.
     /// </summary>
     public Step ToStep() => Step.Run(new Transaction()
         .If(Condition.ModRevision(Key, IsMove ? 0 : ExpectedRevision))
         .Then(Value is { } value ? Step.Put(Key, value, Lease) : Step.Delete(Key)));
 
     /// <summary>
-    /// Builds the conditional delete that is the first half of a move. It compares the create revision and the value,
-    /// because the undo itself may have changed the modification revision by reverting the value.
+    /// Builds the conditional delete for an item that is moved, which means deleted and then recreated to restore the
+    /// order of items. The condition checks the create revision and the value. It cannot check the mod revision,
+    /// because the undo itself may have changed that by reverting the value.
     /// </summary>
     /// <remarks>
     /// A queue item that a consumer is processing is not moved, because it could otherwise reappear after the consumer
     /// has completed it.
     /// </remarks>
     /// <param name="prefix">
-    /// The prefix being undone. The consumer's marker key is checked only if it is under this prefix, because the user
-    /// may lack permission for other keys.
+    /// The key prefix that the undo covers. The marker key that shows that a consumer is processing the item is checked
+    /// only if it is under this prefix, because the user may lack permission for other keys.
     /// </param>
     public Step ToRemoval(Bytes prefix) => Step.Run(new Transaction()
         .If([
@@ -93,8 +96,9 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Expe
         .Then(Step.Delete(Key)));
 
     /// <summary>
-    /// Builds a put that never runs, to check before a move that the cluster accepts puts. Otherwise an alarm such as
-    /// NOSPACE could allow the move's delete and then refuse to recreate the key.
+    /// Builds a put whose condition is never true. It is sent before an item is deleted and recreated, to check that
+    /// the cluster accepts puts. Otherwise, during an alarm such as NOSPACE, the delete could succeed and the put that
+    /// recreates the key could be refused.
     /// </summary>
     public Step ToProbe() => Step.Run(new Transaction()
         .If(Condition.ModRevision(Key, long.MaxValue))

@@ -3,7 +3,9 @@ using Kvorum.Commands.Keys;
 
 namespace Kvorum.Commands.Undo;
 
-/// <summary>Applies a plan in small transactions. Keys that changed after the preview are skipped.</summary>
+/// <summary>
+/// Applies an undo plan in small transactions. It skips keys that have changed since the plan was previewed.
+/// </summary>
 internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter warnings, CancellationToken cancel)
 {
     /// <summary>
@@ -100,7 +102,8 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter wa
         {
             if (revisions[change] > 0 || change.IsMetBy(await cluster.GetAsync(change.Key).ConfigureAwait(false)))
             {
-                // This also counts a key that already has the right value, as after an interrupted run.
+                // A key that already has the right value also counts as written. That happens after an interrupted
+                // undo.
                 _tally.Written++;
                 _unchecked.AddRange(revisions[change] > 0 ? [(change, revisions[change])] : []);
             }
@@ -157,7 +160,10 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter wa
         return revisions;
     }
 
-    /// <summary>Deletes recreated keys again if another client created and deleted them after the preview.</summary>
+    /// <summary>
+    /// Preserves deletes that other clients made after the undo's preview. If another client created and deleted a key
+    /// between the preview and the undo's recreation of that key, this method deletes the key again.
+    /// </summary>
     private async Task KeepLaterDeletesAsync(LaterDeletes deletes)
     {
         await deletes.CatchUpAsync(_unchecked.LastOrDefault().Revision, CancellationToken.None).ConfigureAwait(false);

@@ -3,7 +3,10 @@ using System.Runtime.CompilerServices;
 
 namespace Kvorum.Client;
 
-/// <summary>All locks of one client with the same options. They share a lease and transactions. Thread-safe.</summary>
+/// <summary>
+/// Manages all distributed locks that use the same client and the same options. These locks share one lease, and their
+/// operations are batched into shared transactions. Thread-safe.
+/// </summary>
 internal sealed partial class LockSession
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
@@ -62,7 +65,10 @@ internal sealed partial class LockSession
         }
     }
 
-    /// <summary>Ends a timed-out wait locally, because the cluster does not respond.</summary>
+    /// <summary>
+    /// Ends a ticket's wait for the lock without confirmation from the cluster. Called when the wait has timed out and
+    /// the cluster does not respond.
+    /// </summary>
     public void GiveUp(Ticket ticket)
     {
         lock (_gate)
@@ -73,7 +79,10 @@ internal sealed partial class LockSession
         }
     }
 
-    /// <summary>Releases a holder or withdraws a waiter. Never fails, and may be repeated.</summary>
+    /// <summary>
+    /// Releases the lock if the ticket holds it, or otherwise removes the ticket from the waiters. It never fails, and
+    /// may be called repeatedly.
+    /// </summary>
     public Task LeaveAsync(Ticket ticket)
     {
         lock (_gate)
@@ -84,7 +93,10 @@ internal sealed partial class LockSession
         }
     }
 
-    /// <summary>Starts watching a holder's key, so that its deletion signals the loss of the lock.</summary>
+    /// <summary>
+    /// Starts watching the key of a ticket that holds the lock. If the key is deleted, the holder is told that it has
+    /// lost the lock.
+    /// </summary>
     public void Monitor(Ticket holder)
     {
         lock (_gate)
@@ -94,8 +106,8 @@ internal sealed partial class LockSession
     }
 
     /// <summary>
-    /// Watches a range, and after the next delete in it lists the keys of the ticket's lock again. The caller must hold
-    /// the session's lock.
+    /// Watches a key range on behalf of a ticket. When a key in the range is deleted, it schedules a new read of the
+    /// keys of the distributed lock that the ticket is for. The caller must hold <c>_gate</c>.
     /// </summary>
     public void Watch(Ticket ticket, KeyRange range, long fromRevision)
     {
@@ -122,7 +134,10 @@ internal sealed partial class LockSession
         });
     }
 
-    /// <summary>Runs work outside the lock, and outside the trace of whichever caller caused it.</summary>
+    /// <summary>
+    /// Runs <c>work</c> on the thread pool, so that it neither holds <c>_gate</c> nor appears in the caller's
+    /// distributed trace.
+    /// </summary>
     private static void Detach(Func<Task> work) =>
         ThreadPool.UnsafeQueueUserWorkItem(static work => _ = RunUntracedAsync(work), work, preferLocal: false);
 
@@ -147,8 +162,9 @@ internal sealed partial class LockSession
         }
         catch (Exception)
         {
-            // Pause, and then let the caller list the keys again. That listing reports a permanent failure, such as a
-            // disposed client. If only watching fails, the session thus falls back to polling.
+            // Wait, and then return so that the caller reads the lock's keys again. If the failure is permanent, such
+            // as a disposed client, that read reports it. If only watches fail, this makes the session fall back to
+            // polling.
             await Task.Delay(RetryPause, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return false;
         }

@@ -1,12 +1,14 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// One session's holders and waiters for one lock name (docs/formats.md, "Lock keys"). Guarded by the session's lock.
+/// The holders and waiters (tickets) that one session has for one lock name (docs/formats.md, "Lock keys"). All access
+/// must be under the session's <c>_gate</c>.
 /// </summary>
 /// <remarks>
-/// Only holders and the first waiter have keys; the other waiters queue in memory. Passing the lock within a session
-/// therefore takes one transaction, which deletes one key, puts the next and lists the queue. Only such a listing
-/// grants the lock; a watch merely triggers another listing.
+/// Only the holders and the first waiter have keys in the cluster; the other waiters queue in memory. Passing the lock
+/// on within a session therefore takes one transaction, which deletes the holder's key, puts the next waiter's key and
+/// reads all of the lock's keys. The lock is granted only on the basis of such a read. A watch event merely triggers
+/// another read.
 /// </remarks>
 internal sealed class TicketQueue(LockSession session, string prefix)
 {
@@ -41,22 +43,28 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     /// <summary>Whether the lock is held, as far as this session knows.</summary>
     public bool IsKnownHeld => _exclusiveHolders > 0 || _first is { Token: > 0 };
 
-    /// <summary>Released holders whose keys still block others.</summary>
+    /// <summary>
+    /// The tickets that are releasing the lock, but whose keys have not been deleted yet and so still block other
+    /// waiters.
+    /// </summary>
     public IEnumerable<Ticket> Unreleased => _leaving.Where(ticket => ticket is { Token: > 0, IsReleased: false });
 
     /// <summary>
-    /// Whether the queue is waiting for a transaction, is part of one, or is pausing after a failed one.
+    /// Whether the session has already scheduled this queue's operations: they are waiting to be sent, are in a running
+    /// transaction, or are waiting for a retry after a failed transaction.
     /// </summary>
     public bool IsScheduled { get; set; }
 
     /// <summary>
-    /// Whether this queue's operations are sent in a transaction of their own. That is done after a batch was refused,
-    /// because the cause may have been another queue in it.
+    /// Whether this queue's operations are sent in their own transaction instead of being batched with those of other
+    /// queues. This is set after the cluster refuses a batch, because another queue's operations may have caused the
+    /// refusal.
     /// </summary>
     public bool IsIsolated { get; set; }
 
     /// <summary>
-    /// Whether the next waiter should get a key now. It needs none while this session's own holders block it.
+    /// Whether the next local waiter should now put its key into the cluster to queue for the lock. It does not need a
+    /// key yet while holders from this same session are blocking it.
     /// </summary>
     private bool CanAdvance => _first is null && _waiters.First?.Value.Admission is { } next
         && (next.IsReader || _exclusiveHolders < next.HoldersMax);
@@ -64,7 +72,8 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     public void Add(Ticket ticket) => _waiters.AddLast(ticket.Node);
 
     /// <summary>
-    /// Marks a ticket as timed out. The next listing decides its outcome, so a zero timeout still gets one attempt.
+    /// Marks a ticket (a request for the lock) as timed out. Whether it acquires the lock or gives up is decided only
+    /// when the lock's keys are next read, so a request with a zero timeout still gets one attempt.
     /// </summary>
     public void TimeOut(Ticket ticket) => _timedOut.Add(ticket);
 
@@ -101,20 +110,22 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     }
 
     /// <summary>
-    /// Adds at most <paramref name="stepsMax"/> (2 or more) steps to a transaction. All are safe to repeat.
+    /// Adds this queue's pending operations to a transaction, at most <paramref name="stepsMax"/> of them. That limit
+    /// must be at least 2. All the operations are safe to repeat.
     /// </summary>
     public void AddSteps(List<Step> steps, int stepsMax, string owner, long leaseId)
     {
         if (IsIsolated && _leaving.Count > 0)
         {
-            // Send only the deletes, so that a refused put, as under the NOSPACE alarm, cannot prevent a release.
+            // Send only the deletes, which release the lock. A put could be refused, for example during a NOSPACE
+            // alarm, and would then make the whole transaction fail.
             _sent = new Request(Math.Min(_leaving.Count, stepsMax), Joining: null, ListStep: null, TimedOut: 0);
             steps.AddRange(_leaving.Take(stepsMax).Select(ticket => Step.Delete(ticket.Key)));
             return;
         }
 
-        // Put at most one key per transaction, because its revision is the fencing token, which must be unique. The key
-        // must also differ from those that the same transaction deletes.
+        // Put at most one waiter's key per transaction, because the key's revision serves as the fencing token and must
+        // be unique. The key must also differ from every key that the same transaction deletes.
         if (CanAdvance)
         {
             _first = _waiters.First!.Value; // CanAdvance implies a waiter.
@@ -184,7 +195,10 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         _sent = default;
     }
 
-    /// <summary>Fails the waits that have timed out. Keys that may exist are still deleted later.</summary>
+    /// <summary>
+    /// Fails the waiters that have timed out with the given exception. Any keys that they may have put in the cluster
+    /// are still deleted later.
+    /// </summary>
     /// <param name="isFinal">Whether the failure is permanent. If so, waiters that have not timed out fail too.</param>
     public void Fail(Exception failure, bool isFinal)
     {
@@ -229,8 +243,8 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     private bool HasKey(Ticket ticket) => _byKey.GetValueOrDefault(ticket.Key) == ticket;
 
     /// <summary>
-    /// Assigns the lowest free key. Keys are reused, because unique ones would leave tombstones for every listing to
-    /// scan.
+    /// Gives the ticket the unused key with the lowest slot number. Keys are reused, because a new key for each ticket
+    /// would leave tombstones that every range read of the lock's keys would have to scan.
     /// </summary>
     private void AssignKey(Ticket ticket, string owner)
     {
@@ -243,7 +257,8 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     }
 
     /// <summary>
-    /// Records the new ticket's fencing token, and evicts tickets whose keys were deleted externally.
+    /// Compares the tickets with the lock's keys as read from the cluster. It records the fencing token of the ticket
+    /// whose key was just put (<c>joined</c>), and evicts tickets whose keys were deleted by someone else.
     /// </summary>
     private void Confirm(IReadOnlyList<KeyValue> listed, long revision, Ticket? joined)
     {
@@ -282,9 +297,9 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         }
         else if (first.Watch is null)
         {
-            // Watch only the predecessor, so that a release wakes one session. A semaphore watches all keys, because
-            // its holders leave in any order.
-            var last = ahead.MaxBy(item => item.CreateRevision)!; // HoldersMax is at least 1.
+            // For a lock, watch only the key just ahead in the queue, so that a release wakes only one session. For a
+            // semaphore, watch all keys, because its holders may release in any order.
+            var last = ahead.MaxBy(item => item.CreateRevision)!; // 'ahead' is not empty, as HoldersMax is at least 1.
             session.Watch(
                 first, first.Admission.HoldersMax == 1 ? KeyRange.Of(last.Key) : _range, first.SeenRevision + 1);
         }
@@ -308,7 +323,9 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         Withdraw(ticket);
     }
 
-    /// <summary>Ends a ticket's role as a holder or as the first waiter.</summary>
+    /// <summary>
+    /// Stops a ticket's watch, and stops counting the ticket as a holder of the lock or as the first waiter.
+    /// </summary>
     private void Withdraw(Ticket ticket)
     {
         ticket.StopWatching();
@@ -317,10 +334,13 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         ticket.IsHolder = false;
     }
 
-    /// <summary>This queue's part of the transaction in flight.</summary>
-    /// <param name="Deletes">How many keys of released or withdrawn tickets the transaction deletes.</param>
+    /// <summary>Describes what this queue added to the transaction that is in flight.</summary>
+    /// <param name="Deletes">
+    /// How many keys the transaction deletes for tickets that released the lock or stopped waiting.
+    /// </param>
     /// <param name="TimedOut">
-    /// How many of the timed-out tickets get their outcome from this transaction's listing.
+    /// How many of the timed-out tickets are granted or refused the lock based on this transaction's read of the lock's
+    /// keys.
     /// </param>
     private readonly record struct Request(int Deletes, Ticket? Joining, int? ListStep, int TimedOut);
 }

@@ -11,7 +11,7 @@ internal enum LoadOperation
     /// <summary>Reads from the contacted node's local, possibly stale state.</summary>
     RangeLocal = 2,
 
-    /// <summary>Writes a key if it exists, else reads it.</summary>
+    /// <summary>A transaction that writes a key if it exists, and otherwise reads it.</summary>
     Txn = 3,
 
     /// <summary>One writer updates a key that all clients watch.</summary>

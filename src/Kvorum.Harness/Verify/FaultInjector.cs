@@ -11,7 +11,10 @@ internal sealed class FaultInjector(
     ProcessCluster cluster, VerifySettings settings, DiagnosisCheck diagnosis, LocalNode target, Random random,
     CancellationToken cancel)
 {
-    /// <summary>A fault planned to last at least this long is not healed until it has been diagnosed.</summary>
+    /// <summary>
+    /// If a fault's planned duration is at least this long, the fault is kept in place until <c>DiagnosisCheck</c> has
+    /// seen it diagnosed.
+    /// </summary>
     private static readonly TimeSpan LastingMin = TimeSpan.FromSeconds(6);
 
     /// <summary>
@@ -58,7 +61,10 @@ internal sealed class FaultInjector(
     /// The codes with which 'kvorum doctor' may report the fault; empty if the default settings tolerate the fault, so
     /// that no diagnosis is expected.
     /// </param>
-    /// <param name="isLink">Whether the fault is on a link, which matters only if one end is the leader.</param>
+    /// <param name="isLink">
+    /// Whether the fault affects a link between two nodes. Such a fault must be diagnosed only if one of the two is the
+    /// leader.
+    /// </param>
     private async Task HoldAsync(string[] codes, bool isLink = false)
     {
         var since = Stopwatch.StartNew();
@@ -108,7 +114,8 @@ internal sealed class FaultInjector(
 
     private async Task UseLabAsync(string kind, string fields, string[] codes, bool isLink = false)
     {
-        // Make the fault expire after a minute, in case a timed-out copy of this request takes effect after the heal.
+        // Give the fault a one-minute lifetime. An attempt of this request that timed out may still take effect after
+        // /lab/heal, and its fault would otherwise stay forever.
         var fault = $$"""{"kind":"{{kind}}",{{fields}},"seconds":60}""";
         await cluster.SendAsync(target, HttpMethod.Post, "/lab/faults", fault, cancel);
         await HoldAsync(codes, isLink);

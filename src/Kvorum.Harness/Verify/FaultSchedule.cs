@@ -12,9 +12,10 @@ internal static class FaultSchedule
     ];
 
     /// <summary>
-    /// Yields the fault for each round, in passes that each contain the enabled faults in random order. The first pass
-    /// at each cluster version is completed even after the time limit. When testing an upgrade, the nodes are rolled
-    /// back and upgraded again at the start of each pass, until the upgrade is finalized in the second half of the run.
+    /// Yields the fault to inject in each round. The faults come in passes, and each pass contains all enabled faults
+    /// in random order. The first pass at each cluster version always runs to its end, even beyond the time limit. In
+    /// an upgrade test, each pass starts by downgrading the nodes and upgrading them again. That stops once the upgrade
+    /// is finalized, in the second half of the run.
     /// </summary>
     public static IEnumerable<string> Of(VerifySettings settings, Func<TimeSpan> elapsed)
     {

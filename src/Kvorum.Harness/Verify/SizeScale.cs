@@ -17,14 +17,15 @@ internal static class SizeScale
     private const int LargeObjectBytes = 85_000 - 24;
 
     /// <summary>
-    /// A size drawn at a boundary may be reduced by up to this many bytes, so that a value together with its
-    /// surrounding fields (an entire row or response) sometimes hits the boundary too.
+    /// A size that was picked at one of the <c>Boundaries</c> may be reduced by up to this many bytes. That way, the
+    /// entire row or response that contains the value sometimes has exactly the boundary size too.
     /// </summary>
     private const int EnvelopeBytesMax = 64;
 
     /// <summary>
-    /// Every buffer size and limit up to the largest value. Most are powers of two, as are the steps of a varint's
-    /// length. SizeScaleTests fails if the code has a constant that is missing here.
+    /// The sizes at which the code's behaviour changes: every buffer size and size limit, up to the maximum size of a
+    /// value. Most are powers of two, as are the sizes at which a varint needs another byte. SizeScaleTests fails if
+    /// the code has such a constant that is missing here.
     /// </summary>
     public static IReadOnlyList<int> Boundaries { get; } =
     [
@@ -37,16 +38,21 @@ internal static class SizeScale
     ];
 
     /// <summary>
-    /// Returns each boundary size and the sizes one byte below and above it, if they lie in [min, max].
+    /// Returns each of the <c>Boundaries</c>, and the sizes one byte below and above it, if they lie in [min, max].
     /// </summary>
     public static IEnumerable<int> Edges(int min, int max) => Boundaries
         .SelectMany(boundary => Enumerable.Range(boundary - 1, 3)).Distinct().Where(size => size >= min && size <= max);
 
-    /// <summary>Draws a key size that fits in one request with a value of this size; at least 1.</summary>
+    /// <summary>
+    /// Picks a random key size of at least 1, such that the key and a value of <c>valueBytes</c> fit in one request.
+    /// </summary>
     public static int DrawKey(Random random, int valueBytes) =>
         Draw(random, 1, Math.Clamp(PayloadBytesMax - valueBytes, 1, KvLimits.KeyBytesMax));
 
-    /// <summary>Draws a size: half of the time log-uniformly, and otherwise close to a boundary.</summary>
+    /// <summary>
+    /// Picks a random size. Half of the time it uses a log-uniform distribution, and otherwise a size close to one of
+    /// the <c>Boundaries</c>.
+    /// </summary>
     public static int Draw(Random random, int min, int max)
     {
         int[] edges = [.. Edges(min, max)];

@@ -4,12 +4,16 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>Runs rounds of load, one fault, recovery and checks. Only the current round's history is kept.</summary>
+/// <summary>
+/// Runs a verification in rounds. Each round applies load, injects one fault, lets the cluster recover and checks the
+/// results. Only the current round's history is kept.
+/// </summary>
 internal sealed class VerifyRun(
     VerifySettings settings, ProcessCluster cluster, RunStatistics statistics, CancellationTokenSource abort)
 {
     /// <summary>
-    /// A round's keys are deleted only after this many further rounds, so they must survive those rounds' faults.
+    /// How many further test rounds run before a round's keys are deleted. This checks that the keys survive the faults
+    /// of those rounds.
     /// </summary>
     private const int RoundsKept = 4;
 

@@ -18,7 +18,8 @@ internal sealed class AlarmTable
     private volatile bool _isCorrupt;
 
     /// <summary>
-    /// Tracks changes that must be written to the engine; null if the engine does not persist records.
+    /// Tracks whether the alarms have changed and must be written to the storage engine; null if the engine does not
+    /// persist them.
     /// </summary>
     public ChangedRecords? Changed { get; set; }
 

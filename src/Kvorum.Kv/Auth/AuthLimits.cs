@@ -16,23 +16,26 @@ public static class AuthLimits
     /// <summary>The maximum size of one role: 1 MiB, counting keys, range ends and 5 bytes per permission.</summary>
     public const int RoleBytesMax = 1 << 20;
 
-    /// <summary>The maximum number of tokens. Beyond it, the user with the most tokens loses one.</summary>
+    /// <summary>
+    /// The maximum number of auth tokens. When it is exceeded, a token of the user who has the most tokens is revoked.
+    /// </summary>
     public const int TokensMax = 20_000;
 
-    /// <summary>The longest name of a user or role, and the longest password hash, in UTF-8.</summary>
+    /// <summary>The maximum length of a user name, a role name or a password hash, in UTF-8 bytes.</summary>
     public const int NameBytesMax = ShortText.BytesMax;
 
     /// <summary>The limit on the estimated memory of all users, roles, permissions and their indexes: 16 MiB.</summary>
     public const int BytesMax = 16 << 20;
 
     /// <summary>
-    /// The memory charged per permission for a user with several roles, whose key ranges must be merged into a separate
-    /// index.
+    /// The additional memory that is counted for each permission of a user with several roles. Such a user needs its
+    /// own index, into which the roles' key ranges are merged.
     /// </summary>
     internal const long MergedBytes = 32;
 
     /// <returns>
-    /// Why a user or role name is invalid, or null. Callers check for an empty name, which has its own status.
+    /// The reason why a user or role name is invalid; null if it is valid. The caller must check for an empty name
+    /// separately, because that error has its own status code.
     /// </returns>
     public static string? CheckName(string name) => ShortText.Check("name", name)
         ?? (name.Any(char.IsControl) ? "name: expected printable text, found a control character" : null);

@@ -46,8 +46,8 @@ public sealed class AuthUser
         : ReadableKeys.ToPermissions(KeyAccess.Read);
 
     /// <summary>
-    /// The user's estimated memory, which counts against <see cref="AuthLimits.BytesMax"/>. A user with one role shares
-    /// that role's key sets.
+    /// The estimated memory that this user occupies, which counts against <see cref="AuthLimits.BytesMax"/>. A user
+    /// with only one role needs no memory for its own sets of permitted keys, because it shares the role's sets.
     /// </summary>
     internal long Bytes { get; }
 
@@ -62,8 +62,8 @@ public sealed class AuthUser
             && ((access & KeyAccess.Write) == 0 || WritableKeys.Covers(key, end)));
 
     /// <summary>
-    /// Whether the user may run a command, including both branches of every transaction. The keys that are attached to
-    /// a lease are checked only when the command is applied.
+    /// Whether the user may run a command. For a transaction, both branches are checked. Permissions on the keys that
+    /// are attached to a lease are not checked here, but only when the command is applied.
     /// </summary>
     public bool Permits(Command command) => Permits(command, leases: null);
 

@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Raises or clears an alarm (etcd v3 API, AlarmRequest) without incrementing the revision.
-/// <see cref="CommandResult.Count"/> is 1 if the alarm is active before or after the command.
+/// Raises or clears an alarm (etcd v3 API, AlarmRequest) without incrementing the revision. The result's
+/// <see cref="CommandResult.Count"/> is 1 if the alarm was active before the command or is active after it.
 /// </summary>
 public sealed record SetAlarm(Alarm Alarm, bool IsRaised) : Command
 {

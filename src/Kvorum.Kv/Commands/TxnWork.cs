@@ -1,8 +1,9 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Measures the work of a user's transaction while it is prepared: the comparisons that are evaluated, and the
-/// operations that will run. It counts only quantities that are equal on every replica.
+/// Computes the cost of a user's transaction in work units, while the transaction is being prepared. The cost covers
+/// the comparisons that are evaluated and the operations that will run. It depends only on quantities that are equal on
+/// every replica.
 /// </summary>
 /// <remarks>
 /// Deleting keys and counting them with <see cref="RangeCounts"/> are not charged. Each takes at most one pass over the
@@ -13,11 +14,14 @@ namespace Kvorum.Kv;
 /// </param>
 internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterVersion)
 {
-    /// <summary>The default limit allows this many passes over the transaction's largest range.</summary>
+    /// <summary>
+    /// By default, a transaction may do as much work as scanning its largest key range this many times.
+    /// </summary>
     private const int DefaultPasses = 8;
 
     /// <summary>
-    /// A fixed charge for seeking to a range and skipping its tombstones, whose number differs between replicas.
+    /// The work units charged per key range for seeking to it and skipping its tombstones. The charge is fixed because
+    /// the number of tombstones differs between replicas.
     /// </summary>
     private const int UnitsPerRange = 200;
 
@@ -27,7 +31,7 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
     /// <summary>Describes by how much the work exceeds the limit; null while it is within the limit.</summary>
     public QuotaExcess? Excess => _units > _limit ? new(QuotaResource.Work, user, _units, _limit) : null;
 
-    /// <returns>Null if the transaction needs no measuring.</returns>
+    /// <returns>Null if the transaction's work does not have to be counted against a limit.</returns>
     public static TxnWork? Of(Txn txn, KvState kv, string user, long? quota, int clusterVersion)
     {
         var isAlwaysAllowed = quota is null && txn.Compares.Count + txn.Then.Count + txn.Else.Count <= DefaultPasses
@@ -42,9 +46,10 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
     /// </summary>
     public bool Holds(Compare compare)
     {
-        // Give a single-key comparison an unlimited tally. The tally counts one unit for the key, which Add does not
-        // charge, so a limited tally could abort a comparison that is within the quota. Cluster version 7 has that
-        // fault: a true comparison that exactly reaches the quota is false. Its logs must replay unchanged.
+        // Do not limit the work counter (tally) for a single-key comparison. The tally counts one unit for the key, but
+        // Add does not charge that unit, so a limited tally could abort a comparison that is within the quota. Cluster
+        // version 7 has that bug: a comparison that should be true is false if the work exactly reaches the quota. Keep
+        // the bug for that version, because its logs must replay with the same results.
         var tally = compare.RangeEnd.IsEmpty && clusterVersion >= ClusterVersion.ExactWorkQuota
             ? new WorkTally(long.MaxValue)
             : Begin();
@@ -53,7 +58,7 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
         return holds && Excess is null;
     }
 
-    /// <summary>Charges for a write that also reads the key's stored value.</summary>
+    /// <summary>Adds the work of reading a key's stored value, for a write that needs that value.</summary>
     public void AddValue(ReadOnlyMemory<byte> key) => AddRead(new RangeQuery(key, default), RangePlan.Scan, null);
 
     /// <param name="written">The keys that earlier operations of the transaction write.</param>
@@ -84,7 +89,8 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
     }
 
     /// <summary>
-    /// Charges a delete for the keys that it must skip because earlier operations have already deleted them.
+    /// Adds the work that a range delete spends on skipping keys that earlier operations of the transaction have
+    /// already deleted.
     /// </summary>
     public void AddDelete(DeleteRange delete, KeyRanges? written)
     {
@@ -109,7 +115,10 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
         _limit = quota ?? Math.Max(_limit, DefaultPasses * units);
     }
 
-    /// <summary>Visits the rows that a read will examine, and stops at the first result beyond the limit.</summary>
+    /// <summary>
+    /// Counts the work of a range read by visiting the rows that the read will examine. Like the read, it stops after
+    /// finding one result more than <c>resultsMax</c>.
+    /// </summary>
     private struct Reader(RangeQuery range, long resultsMax, KeyRanges? written, WorkTally tally) : IRowVisitor
     {
         public WorkTally Tally = tally;
@@ -126,8 +135,8 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
                 return true;
             }
 
-            // Do not count a key that the transaction writes as a result: by the time of the read, it may have been
-            // deleted or may fail the filters.
+            // If an earlier operation of the transaction writes this key, do not count the key as a result. By the time
+            // the read runs, the key may have been deleted or may no longer pass the filters.
             var isResult = !range.CountOnly && range.Passes(row.Header)
                 && _written?.Overlaps(row.Key.ToArray(), default) is not true;
             _results += isResult ? 1 : 0;
@@ -146,7 +155,9 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
     }
 }
 
-/// <summary>The work of one scan: a unit per key, and one per kibibyte of the keys and values that it reads.</summary>
+/// <summary>
+/// Adds up the cost of one range scan in work units: one unit per key, plus one unit per KiB of keys and values read.
+/// </summary>
 internal struct WorkTally(long unitsMax)
 {
     private long _bytes;

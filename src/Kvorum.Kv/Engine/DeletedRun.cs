@@ -1,13 +1,16 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Tracks a run of adjacent deleted keys during a forward or backward scan, for <see cref="DeletedRanges"/>.
+/// Tracks a run (an unbroken sequence) of deleted keys during a forward or backward scan, so that it can be cached in
+/// <see cref="DeletedRanges"/> and skipped by later scans.
 /// </summary>
 /// <param name="seenRevision">The scan sees every key that was created up to this revision.</param>
 /// <param name="stepsPerSearch">The approximate cost of one cache lookup, in scan steps.</param>
 internal struct DeletedRun(DeletedRanges deleted, long revision, long seenRevision, int stepsPerSearch)
 {
-    /// <summary>A run is cached only if scanning it costs at least this many cache lookups.</summary>
+    /// <summary>
+    /// A sequence of deleted keys is cached only if scanning it takes at least as long as this many cache lookups.
+    /// </summary>
     private const int SearchesMin = 8;
 
     private byte[]? _first;
@@ -16,7 +19,10 @@ internal struct DeletedRun(DeletedRanges deleted, long revision, long seenRevisi
 
     public int Steps { get; private set; }
 
-    /// <summary>Extends the run by a deleted or superseded row. Only the run's last key may have a newer row.</summary>
+    /// <summary>
+    /// Adds a row to the current sequence of deleted keys. The row must be a tombstone or an outdated version of its
+    /// key. Only the last key of the sequence may turn out to have a newer row.
+    /// </summary>
     /// <returns>A cached range that contains the key and that the scan can skip, or null.</returns>
     public DeletedRange? Extend(ReadOnlySpan<byte> key, long rowRevision)
     {
@@ -34,7 +40,9 @@ internal struct DeletedRun(DeletedRanges deleted, long revision, long seenRevisi
         return known;
     }
 
-    /// <summary>Ends the current run, and caches it if it is long enough.</summary>
+    /// <summary>
+    /// Ends the current sequence of deleted keys, and caches its key range if the sequence is long enough.
+    /// </summary>
     public void End()
     {
         if (Steps >= SearchesMin * stepsPerSearch && _first is not null && _last is not null)

@@ -14,15 +14,19 @@ public interface IFileEngine : IEngine
     /// </summary>
     ulong FileFormat { get; }
 
-    /// <summary>Writes the files of a state that is durable, and no older than the last publish.</summary>
+    /// <summary>
+    /// Writes out the database files of a durable state of the engine. That state includes at least all writes that
+    /// have been published to readers.
+    /// </summary>
     /// <param name="begin">
-    /// A callback that receives an engine with that state, valid only during the call, and returns the sink to which
-    /// the files are written.
+    /// A callback that returns the sink to which the files are written. Its argument is an engine for reading the state
+    /// that is being sent, and is valid only during the callback.
     /// </param>
     void SendFiles(Func<IEngine, ByteSink> begin);
 
     /// <summary>
-    /// Like <see cref="IEngine.DemandRoom"/>, but requires the given number of additional free bytes.
+    /// Checks for free disk space like <see cref="IEngine.DemandRoom"/>, but requires the given number of free bytes in
+    /// addition.
     /// </summary>
     void DemandRoomFor(long bytes);
 
@@ -30,16 +34,22 @@ public interface IFileEngine : IEngine
     /// Stores the output of <see cref="SendFiles"/> alongside the current state, and verifies every row.
     /// </summary>
     /// <param name="accept">
-    /// A callback that inspects an engine with the received state, valid only during the call. It throws to reject the
-    /// files.
+    /// A callback that checks the received state, and throws to reject the files. Its argument is an engine for reading
+    /// that state, and is valid only during the callback.
     /// </param>
     void ReceiveFiles(ByteSource source, Action<IEngine> accept);
 
     /// <summary>
-    /// Durably replaces the state with the received one. A crash leaves either the old or the new state; an exception
-    /// must stop the node. Only the writer may call it, and only with nothing staged.
+    /// Durably replaces the engine's state with the files from <c>ReceiveFiles</c>. A crash leaves either the old or
+    /// the new state. If this method throws, the node must stop. Only the engine's writer may call it, and only while
+    /// it has no unpublished writes.
     /// </summary>
-    /// <param name="switched">Runs on the new state before any view of it is opened.</param>
-    /// <returns>False if a view of the current state stays open. The received files are then dropped.</returns>
+    /// <param name="switched">
+    /// A callback that runs after the switch, before any read view of the new state is opened.
+    /// </param>
+    /// <returns>
+    /// False if the switch was not possible because a read view of the current state remains open. The received files
+    /// are then discarded.
+    /// </returns>
     bool TrySwitchToFiles(Action switched);
 }

@@ -1,10 +1,11 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Counts the keys of ranges exactly, without visiting all of them each time. The first count of a large range keeps
+/// Counts the keys in a range exactly, without visiting all of them each time. The first count of a large range keeps
 /// every n-th key as a sample, so the number of keys between any two samples is known. A later count within that range
-/// scans only the keys before its first sample and after its last. It then adjusts the total for the keys created and
-/// deleted between the two revisions.
+/// needs to scan only its two ends: the keys before the first sample that it includes, and those after the last. It
+/// then adjusts the total for the keys that were created or deleted between the samples' revision and the revision
+/// being counted.
 /// </summary>
 /// <remarks>Only the engine's writer may call <see cref="Record"/>. Any thread may count.</remarks>
 /// <param name="revision">The initial revision: no key has been created or deleted after it yet.</param>
@@ -25,7 +26,9 @@ public sealed class KeyCounter(long revision)
     private volatile KeyLog? _log;
     private volatile bool _isLogWanted;
 
-    /// <summary>Records the creation or deletion of a key. Call it before that revision is published.</summary>
+    /// <summary>
+    /// Records the creation or deletion of a key. Call it before the revision becomes visible to readers.
+    /// </summary>
     public void Record(ReadOnlySpan<byte> key, long revision, bool isCreated)
     {
         if (_log?.TryAppend(key, revision, isCreated) is not true && (_isLogWanted || _log is not null))
@@ -114,7 +117,10 @@ public sealed class KeyCounter(long revision)
         samples.LastUse = Interlocked.Increment(ref _uses);
     }
 
-    /// <summary>Caches the samples. One of two concurrent updates may be lost, which only causes a recount.</summary>
+    /// <summary>
+    /// Caches the keys that were sampled from a range. If two threads do this concurrently, one update may be lost,
+    /// which only means that its range is counted again.
+    /// </summary>
     private void Keep(Samples samples)
     {
         Use(samples);
@@ -137,7 +143,10 @@ public sealed class KeyCounter(long revision)
         _ranges = [samples, .. others];
     }
 
-    /// <summary>How many more keys a range has at one published revision than at another; null if unknown.</summary>
+    /// <summary>
+    /// Returns the number of keys in a range at revision <c>to</c> minus the number at revision <c>from</c>; null if
+    /// that is unknown. Both revisions must be visible to readers.
+    /// </summary>
     private long? GrowthOf(in KeyRange range, long from, long to)
     {
         var earlier = Math.Min(from, to);
@@ -159,7 +168,7 @@ public sealed class KeyCounter(long revision)
 
         public long Revision => revision;
 
-        /// <summary>The number of all keys in the range, sampled or not.</summary>
+        /// <summary>The total number of keys in the range, including those that were not kept as samples.</summary>
         public long Count { get; set; }
 
         public long LastUse { get; set; }

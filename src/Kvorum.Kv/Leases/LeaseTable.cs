@@ -1,13 +1,14 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The leases and their attached keys. The table has no clock and never expires a lease by itself: the leader proposes
-/// each expiry, and names the renewal from which it measured the time.
+/// The leases and their attached keys. The table has no clock and never expires a lease by itself. Instead the leader
+/// proposes each expiry as a command, which identifies the renewal from which the leader measured the TTL.
 /// </summary>
 internal sealed class LeaseTable(int leasesMax, HolderTable holders)
 {
     /// <summary>
-    /// The estimated memory of one lease, in this table, the node's expiry tracking and a snapshot in progress.
+    /// The estimated total memory per lease: its entry in this table, its entry in the node's expiry tracking, and its
+    /// copy in a snapshot that is being written.
     /// </summary>
     public const int BytesPerLease = 640;
 
@@ -22,7 +23,8 @@ internal sealed class LeaseTable(int leasesMax, HolderTable holders)
     public int Count => _leases.Count;
 
     /// <summary>
-    /// Tracks changes that must be written to the engine; null if the engine does not persist records.
+    /// Tracks which leases have changed and must be written to the storage engine; null if the engine does not persist
+    /// them.
     /// </summary>
     public ChangedRecords? Changed { get; set; }
 
@@ -35,15 +37,15 @@ internal sealed class LeaseTable(int leasesMax, HolderTable holders)
     public int RemainingCapacity => leasesMax - _leases.Count;
 
     /// <summary>
-    /// Whether a user may create this many more leases. The last ninth of the table is a reserve, which
-    /// <see cref="FairShare"/> opens only to users who hold few leases.
+    /// Whether a user may create this many more leases. The last ninth of the table's capacity is reserved:
+    /// <see cref="FairShare"/> lets only users who hold few leases use it.
     /// </summary>
     public bool Admits(int count, string user) =>
         FairShare.Admits(Count + count, leasesMax - (leasesMax / 9), HeldBy(user) + count - 1, isRoot: false);
 
     public int HeldBy(string user) => holders.Find(user)?.Leases ?? 0;
 
-    /// <summary>The memory that attaching a key takes.</summary>
+    /// <summary>Returns the memory, in bytes, that it takes to attach the given key to a lease.</summary>
     public static long BytesOf(ReadOnlySpan<byte> key) => key.Length + KeyOverheadBytes;
 
     public Lease? Find(long id) => _leases.GetValueOrDefault(id);

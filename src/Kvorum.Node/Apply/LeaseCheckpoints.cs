@@ -26,12 +26,12 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
     private long _startedAt;
     private ulong _recoveredIndex;
 
-    /// <summary>The sizes of the lease table and of the queue.</summary>
+    /// <summary>The number of entries in <c>_leases</c> and in <c>_queue</c>.</summary>
     internal (int Leases, int Queued) Counts => (_leases.Count, _queue.Count);
 
     /// <summary>
-    /// Sets the tick at which the replica starts, which is above 0 after a log repair. Call it before any entry is
-    /// applied.
+    /// Sets the clock's initial value, in ticks. It is above 0 if the log had to be repaired before the replica could
+    /// start. Call this method before any entry is applied.
     /// </summary>
     /// <param name="recoveredIndex">The log's last index at startup.</param>
     public void Begin(long now, ulong recoveredIndex = 0)
@@ -128,6 +128,6 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
     }
 
     /// <param name="RecordedAt">The tick at which the lease's last grant, renewal or checkpoint was applied.</param>
-    /// <param name="QueuedAt">The tick under which the lease is queued.</param>
+    /// <param name="QueuedAt">The tick by which the lease's entry in <c>_queue</c> is sorted.</param>
     private readonly record struct TrackedLease(ulong RenewedAt, long RecordedAt, long QueuedAt);
 }

@@ -6,9 +6,9 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The file "applied" (docs/formats.md). While it exists, the node has applied nothing beyond the entry that it
-/// records. So a restarted node that replays its log up to that entry is as current as before, and needs no leader to
-/// serve local reads.
+/// Manages the file "applied" (docs/formats.md), which records a log entry. As long as the file exists, the node has
+/// applied no later entry. A restarted node that replays its log up to that entry is therefore as up to date as it was
+/// before, and can serve local reads without waiting for a leader.
 /// </summary>
 /// <remarks>
 /// The file is written only when the node stops or has lost its quorum, so ordinary writes never wait for it. Not
@@ -26,8 +26,8 @@ internal sealed class AppliedFile(IDisk disk, string directory)
     private readonly string _path = Path.Combine(directory, Name);
 
     /// <summary>
-    /// The file's content, or null if there is no file. An invalid file is represented by zeros, so that it is deleted
-    /// before any entry is applied.
+    /// The file's content, or null if there is no file. If the file is invalid, this holds zeros, which makes
+    /// <c>BeforeApplying</c> delete the file before the first entry is applied.
     /// </summary>
     private (EntryId Applied, EntryId Last)? _saved;
 
@@ -47,8 +47,8 @@ internal sealed class AppliedFile(IDisk disk, string directory)
             return null;
         }
 
-        // Trust the file only if the log has not grown since it was written. Releases up to 0.3 ignore the file, so one
-        // of them may have applied more entries without deleting it.
+        // Trust the file only if the log has not grown since the file was written. Releases up to 0.3 ignore the file,
+        // so such a release may have run in between and applied more entries without deleting it.
         var end = log.Entries.Count > 0 ? log.Entries[^1].Id : log.LogStart;
         var isValid = end.Index <= last.Index && end.Term <= last.Term && log.Applied <= applied.Index
             && (log.LogStart == applied || (applied.Index > log.LogStart.Index && applied.Index <= end.Index
@@ -58,9 +58,10 @@ internal sealed class AppliedFile(IDisk disk, string directory)
     }
 
     /// <summary>
-    /// Writes the file durably. A full disk is not an error here: it only makes the next startup wait for a leader.
+    /// Writes the file durably. A full disk is ignored, because the only consequence of an unwritten file is that the
+    /// node must wait for a leader at its next startup.
     /// </summary>
-    /// <param name="last">The end of the log.</param>
+    /// <param name="last">The last entry in the log.</param>
     public void Save(EntryId applied, EntryId last)
     {
         if (_saved == (applied, last))
@@ -83,7 +84,7 @@ internal sealed class AppliedFile(IDisk disk, string directory)
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // The file is now either correct or fails its checksum, and both are safe.
+            // Ignore a full disk. The file is either correct or fails its checksum, and both outcomes are safe.
         }
     }
 

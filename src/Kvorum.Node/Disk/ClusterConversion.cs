@@ -28,8 +28,8 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
     internal IReadOnlyList<MemberAddress> Members { get; private set; } = [];
 
     /// <summary>
-    /// Returns the cluster and node that own the directory's log, which remain the old ones until a conversion has
-    /// finished.
+    /// Returns the ids of the cluster and node that own the directory's log. Until a conversion has finished, these are
+    /// still the old ids.
     /// </summary>
     /// <exception cref="IOException">The directory has no readable identity file.</exception>
     public static (ulong ClusterId, ulong Node) OwnerOf(string dataPath)
@@ -87,8 +87,10 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         }
     }
 
-    /// <summary>Replaces the log, the snapshots and the identity with what was staged.</summary>
-    /// <param name="emptyEngine">Deletes the files of an engine on disk.</param>
+    /// <summary>Replaces the node's log, snapshots and identity file with the files in the staging directory.</summary>
+    /// <param name="emptyEngine">
+    /// A callback that deletes the storage engine's files, if the engine keeps any on disk.
+    /// </param>
     public void Finish(Action emptyEngine)
     {
         using var directory = DataDirectory.Open(
@@ -179,7 +181,7 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
             staged.Write(state);
         }
 
-        // Opening the store verifies the checksums.
+        // Read the new snapshot back. Creating a SnapshotStore verifies the checksums of the files in it.
         if (new SnapshotStore(_disk, snapshots, NodeRecovery.Group).Newest is null || _disk.List(snapshots).Count != 1)
         {
             throw new IOException($"{snapshots}: the new snapshot cannot be read back. Check the disk.");

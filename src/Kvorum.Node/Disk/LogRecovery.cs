@@ -5,9 +5,9 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Opens the log and handles corruption. A log that is corrupt only in the middle is repaired from peers, and loses
-/// nothing. Any other corrupt log is salvaged: the node first gives up its vote durably, then keeps the provably intact
-/// entries and receives the rest from the leader.
+/// Opens the log and handles corruption. A log that is corrupt only in the middle is repaired from peers, and nothing
+/// is lost. Any other corrupt log is salvaged: the node first durably gives up its right to vote, then keeps the
+/// provably intact entries, and receives the rest from the leader.
 /// </summary>
 /// <remarks>
 /// A node that lost log entries or its vote must never act as if it had them (protocol-aware recovery, Alagappan et
@@ -18,7 +18,10 @@ internal sealed class LogRecovery(
     NodeOptions options, IDisk disk, DataDirectory directory, SnapshotStore snapshots, ulong newIncarnation,
     ILogger logger)
 {
-    /// <summary>The memory of a salvaged entry besides its payload: record headers and list slots.</summary>
+    /// <summary>
+    /// The memory overhead of each entry that is salvaged from a damaged log, in addition to its payload. It covers
+    /// record headers and list slots.
+    /// </summary>
     private const int KeptOverheadBytes = 256;
 
     private SalvagedLog _kept = SalvagedLog.Nothing;
@@ -26,7 +29,8 @@ internal sealed class LogRecovery(
     private string _lost = "";
 
     /// <summary>
-    /// Why the node gave up its vote during this startup; null if the log was intact or was repaired.
+    /// The reason why the node gave up its right to vote during this startup, having lost log data; null if the log was
+    /// intact or was repaired.
     /// </summary>
     public string? Reason { get; private set; }
 
@@ -107,7 +111,7 @@ internal sealed class LogRecovery(
     public void WriteMended(MendedLog mended) =>
         Wal.WriteMended(disk, directory.MendedWalPath, WalOptions, NodeRecovery.Group, mended);
 
-    /// <summary>Replaces the corrupt log with the repaired one. The node keeps its vote.</summary>
+    /// <summary>Replaces the corrupt log with the repaired one. The node keeps its right to vote.</summary>
     public Wal Adopt(out RecoveredLog log)
     {
         directory.AdoptMendedLog();
@@ -120,9 +124,13 @@ internal sealed class LogRecovery(
         return wal;
     }
 
-    /// <summary>Salvages the log: gives up the vote and keeps only provably intact entries.</summary>
+    /// <summary>
+    /// Rebuilds a damaged log from only the entries that are provably intact. The node gives up its right to vote,
+    /// because it may have lost entries that it had acknowledged.
+    /// </summary>
     /// <param name="giveUpVote">
-    /// Must mark the log as damaged and then durably give up the vote. It receives a human-readable reason.
+    /// A callback that must mark the log as damaged, and then durably record that the node may not vote. It receives a
+    /// human-readable reason.
     /// </param>
     public Wal GiveUp(Action<string> giveUpVote, out RecoveredLog log)
     {
@@ -175,7 +183,8 @@ internal sealed class LogRecovery(
     }
 
     /// <summary>
-    /// Returns the log's intact ranges if its end is verified, so that peers can supply the rest; otherwise null.
+    /// Returns the intact ranges of a corrupt log, so that the missing ranges can be fetched from peers. Returns null
+    /// if that is not possible because the end of the log cannot be verified.
     /// </summary>
     private BrokenLog? FindBroken()
     {
@@ -186,8 +195,8 @@ internal sealed class LogRecovery(
     }
 
     /// <summary>
-    /// Describes the gap between the newest intact snapshot and the log's start, which makes the log unusable; null if
-    /// there is none.
+    /// Returns an error message if entries are missing between the newest intact snapshot and the start of the log,
+    /// which makes the log unusable. Returns null if there is no such gap.
     /// </summary>
     private string? Gap(RecoveredLog log)
     {
@@ -199,7 +208,8 @@ internal sealed class LogRecovery(
     }
 
     /// <summary>
-    /// Returns the salvaged entries that continue an intact snapshot, or the empty state, without a gap.
+    /// Returns the salvaged entries that follow on from the newest intact snapshot without a gap. If there is no
+    /// snapshot, the entries must start at the very beginning of the log.
     /// </summary>
     private (EntryId Start, IEnumerable<LogEntry> Entries) Intact(SalvagedLog salvaged)
     {

@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Tracks the term and log index that each peer has shown to be durable. They are sent in the handshake, so that a peer
-/// can detect that it lost data. The table is in memory only. The replica writes it, and handshakes read it.
+/// Tracks the term and log index that each peer is known to have made durable. This node sends them back to the peer in
+/// the handshake, so that the peer can detect that it has lost data. The table is kept only in memory. The Raft replica
+/// updates it, and handshakes read it.
 /// </summary>
 internal sealed class PeerDurabilityTracker
 {
@@ -80,8 +81,8 @@ internal sealed class PeerDurabilityTracker
     }
 
     /// <param name="isOfTerm">
-    /// Whether the acknowledged entry is from the leader's term. Only then does it prove that the peer's term is
-    /// durable.
+    /// Whether the acknowledged entry is from the leader's current term. Only in that case does the reply prove that
+    /// the peer has durably stored its term.
     /// </param>
     private void RecordAcknowledged(AppendReply reply, bool isOfTerm)
     {

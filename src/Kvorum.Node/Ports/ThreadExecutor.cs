@@ -1,8 +1,8 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// The production executor. Each worker has its own thread, but a <see cref="Handoff"/> lets a short run of a worker
-/// happen on the thread that woke it, which saves a context switch. Callers' continuations run on the thread pool.
+/// The production executor. Each worker has its own thread. With a <see cref="Handoff"/>, however, a worker can run
+/// briefly on the thread that woke it, which saves a context switch. Callers' continuations run on the thread pool.
 /// </summary>
 /// <remarks>
 /// Only this class, its workers and <see cref="ThreadLoan"/> manage threads. The rest of the project uses
@@ -28,8 +28,9 @@ public sealed class ThreadExecutor : IExecutor
     public void Queue(IThreadPoolWorkItem work) => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
 
     /// <summary>
-    /// Checks whether any worker is blocked on a borrowed thread. This runs on the threads of periodic workers, which
-    /// are never lent to other workers and so cannot be blocked by them.
+    /// Checks whether any worker is blocked while running on a thread other than its own (see <c>ThreadLoan</c>). This
+    /// check runs on the threads of the periodic workers. Those threads never run other workers, so other workers
+    /// cannot block the check.
     /// </summary>
     private void Supervise()
     {

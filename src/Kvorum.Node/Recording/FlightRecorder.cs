@@ -13,13 +13,13 @@ internal sealed class FlightRecorder
 
     private const int FirstInputs = 64;
 
-    // The ring grows to its maximum size before any item is overwritten.
+    // A ring buffer. It starts small, and grows to InputsMax entries before any entry is overwritten.
     private (long Tick, Input? Input)[] _ring = new (long, Input?)[FirstInputs];
     private long _count;
 
     public void Record(long tick, Input input)
     {
-        // Store only summaries of proposals and messages, so that their payloads can be collected.
+        // Store only summaries of proposals and messages, so that their payloads can be garbage-collected.
         if (_count == _ring.Length && _ring.Length < InputsMax)
         {
             Array.Resize(ref _ring, _ring.Length * 2);

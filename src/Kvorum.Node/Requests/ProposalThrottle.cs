@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Keeps a node's large writes out of the log until the links can carry them. Entries are replicated in order, so a
-/// lease renewal would otherwise wait for every large write before it. Used only on the replica's thread.
+/// Delays proposing a node's large writes until the network links have capacity to replicate them. Entries are
+/// replicated in order, so without this a lease renewal would have to wait behind every large write in the log. Used
+/// only on the replica's thread.
 /// </summary>
 internal sealed class ProposalThrottle(long bytesMax, int heartbeatTicks)
 {
@@ -15,8 +16,8 @@ internal sealed class ProposalThrottle(long bytesMax, int heartbeatTicks)
     public long Now { get; private set; }
 
     /// <summary>
-    /// The bytes of this node's large writes that are in the leader's log but not yet replicated: to a quorum if this
-    /// node is the leader, otherwise to this node.
+    /// The total size of this node's large writes that the leader has appended to its log but not yet replicated. If
+    /// this node is the leader, "replicated" means sent to a quorum. Otherwise it means received by this node.
     /// </summary>
     public long AppendedBytes { get; private set; }
 
@@ -32,7 +33,8 @@ internal sealed class ProposalThrottle(long bytesMax, int heartbeatTicks)
     }
 
     /// <summary>
-    /// Records that large commands of this node were appended as the entries up to <paramref name="last"/>.
+    /// Records that large commands proposed by this node were appended to the log, ending at index
+    /// <paramref name="last"/>.
     /// </summary>
     public void OnAppended(LogIndex last, long bytes)
     {
@@ -42,8 +44,8 @@ internal sealed class ProposalThrottle(long bytesMax, int heartbeatTicks)
     }
 
     /// <summary>
-    /// Adjusts the window when the leader responds to a batch. <paramref name="bytesAhead"/> is the amount in flight
-    /// when it was sent, including the batch.
+    /// Adjusts the flow-control window when the leader responds to a batch. <paramref name="bytesAhead"/> is the number
+    /// of bytes that were in flight when the batch was sent, including the batch itself.
     /// </summary>
     public void OnResponse(long sentAt, long bytesAhead) => _link.Sample((ulong)sentAt, bytesAhead, (ulong)Now);
 

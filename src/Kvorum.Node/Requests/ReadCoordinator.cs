@@ -7,8 +7,8 @@ namespace Kvorum.Node;
 /// Used only on the replica's thread.
 /// </summary>
 /// <param name="lastRequestId">
-/// The id after which request ids start. It differs between restarts, so that a late response to an earlier process
-/// matches no request.
+/// The initial value of the counter for request ids. It differs at each restart, so that a late response to a request
+/// from before the restart does not match any new request.
 /// </param>
 internal sealed class ReadCoordinator(
     PendingReads pending, CompletionBatcher completions, NodeMetrics metrics, ulong lastRequestId)
@@ -17,13 +17,14 @@ internal sealed class ReadCoordinator(
     private ulong _lastRequestId = lastRequestId;
     private bool _isWaitingForTick;
 
-    /// <summary>The number of pending reads in all stages.</summary>
+    /// <summary>The number of pending reads, whether or not their read index has been requested yet.</summary>
     public int Count => _held.Count + pending.Count;
 
     public void Add(List<PendingRead> reads) => _held.AddRange(reads);
 
     /// <summary>
-    /// Returns one barrier for all queued reads; null if there are none, no leader is known, or a retry must wait.
+    /// Returns one read index request that covers all queued reads. Returns null if no reads are queued, no leader is
+    /// known, or a retry must wait for the next tick.
     /// </summary>
     public ReadBarrier? Next(bool hasLeader)
     {
@@ -39,7 +40,10 @@ internal sealed class ReadCoordinator(
         return barrier;
     }
 
-    /// <summary>Returns a barrier without reads, which only makes the leader run a confirmation round.</summary>
+    /// <summary>
+    /// Returns a read index request that has no reads attached. It only makes the leader confirm its leadership with a
+    /// quorum and report a read index.
+    /// </summary>
     public ReadBarrier Probe() => new(++_lastRequestId);
 
     public void OnOutcome(ReadOutcome outcome)
@@ -58,8 +62,9 @@ internal sealed class ReadCoordinator(
     }
 
     /// <summary>
-    /// Runs the reads whose read index an installed snapshot covers. Call it only after the replica has published the
-    /// snapshot's membership, so that the status after such a read includes it.
+    /// Runs the pending reads whose read index is covered by a snapshot that has just been installed. Call it only
+    /// after the replica has published the snapshot's membership, so that a status query after such a read shows that
+    /// membership.
     /// </summary>
     public void OnInstalled(LogIndex last)
     {

@@ -7,7 +7,7 @@ namespace Kvorum.Node;
 /// A frame that asks the leader to renew a lease, or carries the leader's result. It is not a Raft message, and is sent
 /// only if the cluster version is at least <see cref="ClusterVersion.Unattended"/>.
 /// </summary>
-/// <param name="Command">The renewal in a request; null in a response.</param>
+/// <param name="Command">The renewal command if this frame is a request; null if it is a response.</param>
 internal readonly record struct RenewalFrame(ulong RequestId, LeaseRenew? Command, CommandResult Result = default)
 {
     private const byte Marker = 0xFC;

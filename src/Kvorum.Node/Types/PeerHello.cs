@@ -38,8 +38,9 @@ public readonly record struct PeerHello(
     private const int ChecksumOffset = 72;
 
     /// <summary>
-    /// The term and log index that the sender knows the receiver to have made durable, in the data directory
-    /// <see cref="RememberedIncarnation"/>. A receiver that has less has lost data.
+    /// The term and log index that the receiver has made durable, as far as the sender knows. They apply to the
+    /// receiver's data directory with the id <see cref="RememberedIncarnation"/>. If the receiver's own term or index
+    /// is lower, it has lost data.
     /// </summary>
     public PeerPromise Promise { get; init; }
 

@@ -1,8 +1,9 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Finds the watchers of a key: an interval tree, kept balanced as a treap, so that adding and removing a watcher take
-/// logarithmic time. A watcher of one key is an interval that includes its end. Thread-safe.
+/// An index for finding the watchers of a key. It is an interval tree that is kept balanced as a treap, so adding and
+/// removing a watcher take logarithmic time. A watcher of a single key is stored as an interval whose end is inclusive.
+/// Thread-safe.
 /// </summary>
 internal sealed class WatcherIndex
 {
@@ -106,7 +107,9 @@ internal sealed class WatcherIndex
         }
     }
 
-    /// <summary>Splits the tree into the intervals ordered before (start, number) and the rest.</summary>
+    /// <summary>
+    /// Splits the tree in two: the intervals that sort before the pair (<c>start</c>, <c>number</c>), and all others.
+    /// </summary>
     private (Interval? Before, Interval? After) Split(Interval? tree, ReadOnlySpan<byte> start, ulong number)
     {
         if (tree is null)
@@ -162,7 +165,7 @@ internal sealed class WatcherIndex
 
         public Interval? Right { get; private set; }
 
-        /// <summary>The interval of this subtree that ends last.</summary>
+        /// <summary>The key interval in this subtree that has the greatest end key.</summary>
         public Interval Farthest { get; private set; }
 
         public ReadOnlySpan<byte> Start => Watcher.Options.Key.Span;

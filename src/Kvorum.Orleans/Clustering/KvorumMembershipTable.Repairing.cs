@@ -2,10 +2,9 @@ using Kvorum.Client;
 
 namespace Kvorum.Orleans;
 
-/// <content>
-/// Rewrites membership changes that a restore of Kvorum has rolled back. Silos ignore any table older than the one they
-/// know, so they would otherwise disagree with newer silos about who hosts a grain, and activate it twice.
-/// </content>
+/// <content>Writes membership changes again after they were lost because Kvorum was restored from a backup. A silo
+/// ignores any table that is older than the one it has already seen. Without this repair, existing silos and newly
+/// started silos would disagree about which silo hosts a grain, and activate the grain twice.</content>
 internal sealed partial class KvorumMembershipTable
 {
     /// <summary>
@@ -25,8 +24,9 @@ internal sealed partial class KvorumMembershipTable
     private (MembershipTableData? Table, CancellationToken Replaced) _known;
 
     /// <summary>
-    /// Returns the known rows that the stored table has lost, live silos first. A row is lost if its stored status is
-    /// lower (a status only rises), or if it is missing and the silo is not dead.
+    /// Returns the rows of the previously known table that the stored table has lost, with live silos first. A row
+    /// counts as lost if its stored status is lower than the known one (a silo's status only increases), or if the row
+    /// is missing and the silo is not dead.
     /// </summary>
     private static List<MembershipEntry> LostRows(MembershipTableData known, MembershipTableData stored) =>
     [
@@ -104,8 +104,8 @@ internal sealed partial class KvorumMembershipTable
     }
 
     /// <returns>
-    /// The previously known table if a restore has rolled the stored one back, which must then be repaired; otherwise
-    /// null.
+    /// Normally null. If a restore from a backup has rolled back the stored table, it returns the table that was known
+    /// before, from which the caller must repair the stored one.
     /// </returns>
     private MembershipTableData? Remember(MembershipTableData stored, CancellationToken replaced)
     {

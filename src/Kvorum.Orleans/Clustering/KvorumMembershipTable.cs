@@ -117,7 +117,7 @@ internal sealed partial class KvorumMembershipTable : IMembershipTable, IDisposa
 
     public void Dispose()
     {
-        _stop.Cancel(); // _stop is never disposed, because the container calls this method once per registration.
+        _stop.Cancel(); // Do not dispose _stop: the DI container calls Dispose again for each registration.
         _connection.Dispose();
     }
 

@@ -1,6 +1,8 @@
 namespace Kvorum.Raft;
 
-/// <summary>The state that a replica keeps about a peer in every role.</summary>
+/// <summary>
+/// The state that a replica keeps about a peer, whether the replica is a leader, a candidate or a follower.
+/// </summary>
 internal sealed class Peer(NodeId node, Membership membership)
 {
     public NodeId Node { get; } = node;
@@ -15,15 +17,18 @@ internal sealed class Peer(NodeId node, Membership membership)
     public bool IsDemoted { get; } = membership.IsLearnerNext(node);
 
     /// <summary>
-    /// False if the peer's current data directory is not the one whose votes the cluster trusts (see
-    /// <see cref="Standing"/>).
+    /// Whether the peer is eligible to vote. It is false if the peer's data directory is not the one that the cluster
+    /// trusts for this member, for example because it was replaced (see <see cref="Standing"/>).
     /// </summary>
     public bool MayVote { get; set; } = true;
 
     /// <summary>Whether the peer's data directory is known to have been replaced or to have lost data.</summary>
     public bool HasLostData { get; set; }
 
-    /// <summary>Whether the connection broke, with neither a reconnection nor a message from the peer since.</summary>
+    /// <summary>
+    /// Whether the connection to the peer broke, and since then it has not been restored and no message has arrived
+    /// from the peer.
+    /// </summary>
     public bool IsLinkLost { get; set; }
 
     /// <summary>
@@ -32,7 +37,10 @@ internal sealed class Peer(NodeId node, Membership membership)
     /// </summary>
     public bool IsUnconnected { get; set; }
 
-    /// <summary>Whether a disk read for the peer's log repair is in progress. Only one runs at a time.</summary>
+    /// <summary>
+    /// Whether this node is reading entries from disk to help the peer repair its log. Only one such read runs at a
+    /// time.
+    /// </summary>
     public bool IsReadingForRepair { get; set; }
 
     public bool IsVoter => IsIncoming || IsOutgoing;

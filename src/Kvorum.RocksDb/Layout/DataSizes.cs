@@ -3,7 +3,10 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Uncompressed bytes of the newest rows, and of the rows that compaction can drop.</summary>
+/// <summary>
+/// The uncompressed size of the data in bytes. <c>Live</c> counts the current version of each key, and <c>History</c>
+/// counts the rows that compaction can drop.
+/// </summary>
 internal readonly record struct DataSizes(long Live, long History)
 {
     private const int RowOverheadBytes = 64;
@@ -12,7 +15,8 @@ internal readonly record struct DataSizes(long Live, long History)
     public long Total => Live + History;
 
     /// <summary>
-    /// The accounted size of a stored row. A list's last delta counts as the size of the entire list.
+    /// Returns the size with which a stored row is counted in these totals. Appends to a list are stored as deltas, and
+    /// the last delta is counted with the size of the entire list.
     /// </summary>
     public static long Of(int keyLength, ReadOnlySpan<byte> row) =>
         RowOverheadBytes + keyLength + Rows.ValueLength(row);

@@ -3,7 +3,10 @@ namespace Kvorum.RocksDb;
 /// <summary>The options that RocksDB saves in a database's directory at each open and each change.</summary>
 internal static class SavedOptions
 {
-    /// <returns>The option's newest value; null if there is none, or the file cannot be read.</returns>
+    /// <returns>
+    /// The option's value in the newest OPTIONS file; null if the file or the option is missing, or the file cannot be
+    /// read.
+    /// </returns>
     public static string? Find(string path, string name)
     {
         var prefix = $"{name}=";
@@ -16,7 +19,7 @@ internal static class SavedOptions
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return null; // RocksDB does not need the old options file, and writes a new one.
+            return null; // An unreadable file is harmless: RocksDB does not need it, and writes a new one.
         }
     }
 }

@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Runs the log shipper, the full backups and the archive monitor. Each has its own thread, because a network mount can
-/// block forever. Their failures never affect the node.
+/// Runs the three archiving jobs: copying the Raft log to the archive, taking full backups, and monitoring the archive.
+/// Each job has its own thread, because I/O on a network mount can block forever. Their failures never affect the node.
 /// </summary>
 internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
 {
@@ -35,7 +35,7 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
 
     public ArchiveStatus Status()
     {
-        // Update the role here too, because a hung shipper would not notice that it changed.
+        // Refresh the node's Raft role here too, because LogShipper cannot report a role change while it hangs.
         target.Progress.OnRole(target.Node.Status.Role is NodeRole.Leader);
         return target.Progress.Status();
     }
@@ -94,15 +94,16 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
             }
             catch (Exception e) when (!stop.IsCancellationRequested)
             {
-                // Retry quickly while waiting for a quorum, which is cheap. Otherwise back off, because a full backup
-                // copies the whole store.
+                // Retry soon if the attempt failed while waiting for a quorum, because such attempts are cheap. After
+                // other failures, back off exponentially, because each attempt at a full backup copies the whole store.
                 target.Progress.OnAttempt(isFullBackup, e);
                 backoff = e is KvorumException ? Tick : 2 * backoff;
                 backoff = backoff < backoffMax ? backoff : backoffMax;
                 wait = backoff;
             }
 
-            // A full backup's back-off ends early if the shipper finds that the archive has changed.
+            // Wait before the next attempt. The full-backup loop stops waiting early if LogShipper finds that the
+            // archive has changed, which it signals by a new Epoch.
             while (wait > TimeSpan.Zero && !stop.WaitHandle.WaitOne(wait < Tick ? wait : Tick))
             {
                 wait = isFullBackup && epoch != target.Progress.Current.Epoch ? TimeSpan.Zero : wait - Tick;

@@ -4,8 +4,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Stores in the data directory which timeline (a cluster's folder in the archive) this node last wrote or read. After
-/// a restart, this distinguishes an unmounted archive from a new one. Thread-safe.
+/// Records in the data directory which timeline (a cluster's folder in the archive) this node last wrote or read. After
+/// a restart, this lets the node tell an archive whose volume is not mounted from a new, empty archive. Thread-safe.
 /// </summary>
 internal sealed class LastTimeline(string dataPath, string location)
 {
@@ -13,7 +13,10 @@ internal sealed class LastTimeline(string dataPath, string location)
 
     private readonly Lock _lock = new();
 
-    /// <returns>The stored timeline's name; null if there is none, or it was in another archive location.</returns>
+    /// <returns>
+    /// The name of the recorded timeline (a folder in the archive); null if none is recorded, or it was recorded for a
+    /// different archive location.
+    /// </returns>
     public string? Read()
     {
         lock (_lock)

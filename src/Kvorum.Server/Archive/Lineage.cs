@@ -13,7 +13,8 @@ internal static class Lineage
     private const string ReplacesPrefix = "replaces_";
 
     /// <summary>
-    /// Used in a marker file's name instead of a timestamp, if the replaced timeline was written by this same cluster.
+    /// The suffix of a <c>replaces_</c> marker file's name when the replaced timeline (a folder in the archive) was
+    /// written by this same cluster. For another cluster's timeline, the suffix is a timestamp.
     /// </summary>
     private const string Own = "own";
 
@@ -29,7 +30,8 @@ internal static class Lineage
     }
 
     /// <summary>
-    /// Lists the marker files that record a timeline's member addresses; empty if only release 0.3 wrote it.
+    /// Lists the marker files that record the addresses of the members that wrote a timeline (a cluster's folder in the
+    /// archive). The list is empty if only release 0.3 wrote to the timeline.
     /// </summary>
     public static string[] MembersOf(Timeline timeline, CancellationToken cancel) =>
         [.. timeline.Markers(cancel).Where(name => name.StartsWith(MemberPrefix, StringComparison.Ordinal))];
@@ -43,21 +45,25 @@ internal static class Lineage
             timeline.Mark(added, cancel);
         }
 
-        // Delete the markers of former members, because another cluster may reuse their addresses.
+        // Delete the marker files of former members, because another cluster may reuse those members' addresses.
         foreach (var removed in recorded.Except(members))
         {
             target.TryDelete($"{timeline.Name}/{removed}", cancel);
         }
     }
 
-    /// <summary>Records which timelines this one replaces. Called when a leader opens it.</summary>
+    /// <summary>
+    /// Writes a marker file for each older timeline (a cluster's folder in the archive) that <c>timeline</c> replaces.
+    /// Called when a leader opens <c>timeline</c>.
+    /// </summary>
     /// <param name="others">The other timelines of the archive.</param>
-    /// <param name="isNew">Nothing has been written to the timeline yet.</param>
+    /// <param name="isNew">Whether nothing has been written to <c>timeline</c> yet.</param>
     public static void RecordReplaced(
         ArchiveTarget target, Timeline timeline, IEnumerable<Timeline> others, bool isNew, CancellationToken cancel)
     {
-        // Only a cluster that was created from a snapshot replaces another cluster's timeline. One that began empty may
-        // have lost its disks, and the archive would then hold the only copy of the data.
+        // Record another cluster's timeline as replaced, which allows its deletion, only if this cluster was created
+        // from a snapshot. A cluster that started empty may be the result of lost disks, and the other timeline would
+        // then be the only copy of the data.
         var hasSource = isNew && MemberMetadata.Load(target.Options.DataPath)?.Snapshot is not null;
         var former = target.LastTimeline.Read();
         foreach (var other in others.Where(other => hasSource || other.Name == former))
@@ -76,10 +82,14 @@ internal static class Lineage
         }
     }
 
-    /// <summary>Returns the timelines that the given one replaces, directly or indirectly.</summary>
+    /// <summary>
+    /// Returns the timelines (clusters' folders in the archive) that the given timeline replaces, directly or
+    /// indirectly.
+    /// </summary>
     /// <returns>
-    /// For each name, the time of its last file when it was replaced, or <see cref="long.MaxValue"/> if the same
-    /// cluster wrote it. A file after that time shows that its cluster kept running.
+    /// A map from each replaced timeline's name to the time of the last file that it had when it was replaced. If it
+    /// has a later file, its cluster kept running. The time is <see cref="long.MaxValue"/> if the same cluster wrote
+    /// both timelines.
     /// </returns>
     public static Dictionary<string, long> ReplacedBy(Timeline timeline, CancellationToken cancel)
     {

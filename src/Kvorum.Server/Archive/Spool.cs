@@ -4,14 +4,16 @@ using Kvorum.Server.Etcd.Snapshots;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Buffers an archive file until it is uploaded: the last part in memory, and the rest on the data disk. A slow upload
-/// therefore holds neither much memory nor a snapshot of the storage engine.
+/// Buffers an archive file until it is uploaded. The end of the file is kept in memory, and the rest on the data disk.
+/// As a result, a slow upload neither uses much memory nor keeps a snapshot of the storage engine open.
 /// </summary>
 internal sealed class Spool(ServerOptions options) : Stream
 {
     private const int MemoryBytes = 2 << 20;
 
-    /// <summary>The disk space that a spool must leave free, in log segments.</summary>
+    /// <summary>
+    /// The disk space that this buffer's temporary file must leave free, as a multiple of the WAL segment size.
+    /// </summary>
     private const int ReservedSegments = 2;
 
     private byte[] _tail = ArrayPool<byte>.Shared.Rent(MemoryBytes);

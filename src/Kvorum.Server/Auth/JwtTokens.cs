@@ -40,7 +40,7 @@ internal sealed partial class JwtTokens(
 
     public static bool IsOption(string name) => name is "sign-method" or "priv-key" or "pub-key" or "ttl";
 
-    /// <returns>Null for simple tokens.</returns>
+    /// <returns>Null if the setting is "simple", which selects simple tokens instead of JWTs.</returns>
     /// <exception cref="ArgumentException">The setting or a key file is invalid.</exception>
     public static JwtTokens? Parse(string setting, TimeProvider time) =>
         setting.Trim().Equals("simple", StringComparison.OrdinalIgnoreCase)
@@ -83,14 +83,16 @@ internal sealed partial class JwtTokens(
     }
 
     /// <summary>
-    /// Computes the claim that binds a token to one cluster and to the user's salted password hash. etcd's auth
-    /// revision claim is not enough, because that revision goes back in a restore, and restarts in a new cluster that
-    /// uses the same signing keys.
+    /// Computes the claim that binds a token to one cluster and to the user's salted password hash. etcd's claim with
+    /// the auth revision is not enough, because revision numbers can repeat: the revision goes back when a backup is
+    /// restored, and it starts again in a new cluster that uses the same signing keys.
     /// </summary>
     public static string CredentialOf(ulong cluster, AuthUser? user) => Base64UrlEncoder.Encode(SHA256.HashData(
         Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{cluster} {user?.PasswordHash}")))[..16]);
 
-    /// <param name="credential">See <see cref="CredentialOf"/>.</param>
+    /// <param name="credential">
+    /// The claim from <see cref="CredentialOf"/>, which binds the token to this cluster and the user's password hash.
+    /// </param>
     public string Sign(AuthIdentity identity, string credential) => _handler.CreateToken(
         new JsonObject
         {
@@ -104,7 +106,8 @@ internal sealed partial class JwtTokens(
     /// <returns>Null unless the signature and claims are valid. The caller checks the expiry.</returns>
     public Principal? Verify(string text, ulong cluster)
     {
-        // With fixed keys the library completes synchronously.
+        // The result can be read without awaiting, because validation completes synchronously when the signing keys are
+        // fixed.
         var validation = _handler.ValidateTokenAsync(text, _rules);
         return validation.IsCompletedSuccessfully
             && validation.Result is { IsValid: true, SecurityToken: JsonWebToken token }

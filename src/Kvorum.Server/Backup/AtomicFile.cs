@@ -44,7 +44,7 @@ internal sealed class AtomicFile : IDisposable
         {
             var share = OperatingSystem.IsWindows() ? FileShare.ReadWrite | FileShare.Delete : FileShare.None;
             Content = new FileStream(_temporaryPath, FileMode.Open, FileAccess.ReadWrite, share, bufferSize: 0);
-            Content.SetLength(1); // A non-zero length shows RemoveAbandoned that the lock has been taken.
+            Content.SetLength(1); // RemoveAbandoned takes a non-zero length to mean that the file has been locked.
         }
         catch
         {
@@ -73,8 +73,9 @@ internal sealed class AtomicFile : IDisposable
     }
 
     /// <summary>
-    /// Deletes the temporary files left by processes that were killed while saving. It does so regardless of their
-    /// target file, because target names often contain a date and are never used again.
+    /// Deletes the temporary files left in a directory by processes that were killed while saving. It deletes those of
+    /// every target file, not only the current one, because a target's name often contains a date and is never saved to
+    /// again.
     /// </summary>
     private static void RemoveAbandoned(string directory)
     {
@@ -91,7 +92,7 @@ internal sealed class AtomicFile : IDisposable
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // The file is still being written, or belongs to another user.
+                // Skip the file: it is still being written, or belongs to another user.
             }
         }
     }

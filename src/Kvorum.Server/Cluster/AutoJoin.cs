@@ -18,13 +18,14 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
     private const string Root = $"http://any{MemberDirectory.MemberDomain}";
 
     /// <summary>
-    /// The timeout for finding a running cluster. It is short, because members without a quorum respond late, which
-    /// would delay every new cluster.
+    /// The timeout for finding a running cluster. It is short because members that have no quorum are slow to respond,
+    /// and waiting for them would delay the start of every new cluster.
     /// </summary>
     private static readonly TimeSpan DiscoveryTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Gets an identity for a node without data, joining the cluster if necessary; null if no cluster responds.
+    /// Obtains the member and cluster ids for a node without data from the running cluster, and joins that cluster if
+    /// necessary. Returns null if no cluster responds.
     /// </summary>
     /// <exception cref="IOException">The cluster refuses this node.</exception>
     public async Task<MemberMetadata?> TryJoinAsync(CancellationToken cancel)
@@ -38,7 +39,7 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
         var own = MemberUrl.OwnPeerUrl(options);
         if (cluster.Members.Any(member => member.Name == options.Name && (member.PeerUrl ?? own) == own))
         {
-            return cluster; // A member that has lost its data needs no password.
+            return cluster; // Already a member that only lost its data, so no join request or password is needed.
         }
 
         using var http = Connect(peer, options.Auth);
@@ -46,18 +47,18 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
     }
 
     /// <summary>
-    /// Waits until it can decide whether this node is obsolete: either its cluster has removed it, or it has no data
-    /// and waits for a cluster that will never form.
+    /// Waits until it can decide whether this node is obsolete. A node is obsolete if its cluster has removed it, or if
+    /// it has no data and is waiting for a cluster that will never form.
     /// </summary>
     public async Task<bool> IsObsoleteAsync(MemberMetadata own, Func<NodeStatus> status, CancellationToken cancel)
     {
         if (IsEmpty() && own.ClusterId != MemberMetadata.Initial(options, snapshot: null).ClusterId)
         {
-            return true; // The initial cluster has changed since the first start.
+            return true; // The --initial-cluster settings have changed since this node's first start.
         }
 
-        // A response may show an uncommitted membership change, so the node is obsolete only if two consecutive
-        // responses say so.
+        // A single response may reflect an uncommitted membership change. Treat the node as obsolete only if two
+        // consecutive responses show that it is not a member.
         var wasMissing = false;
         var id = own.Node.ToString("x16", null);
         while (true)
@@ -66,8 +67,9 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
                 .ConfigureAwait(false);
             if (found is var (_, cluster, removed))
             {
-                // Being absent from the member list does not prove a removal, because a recreated cluster has the same
-                // id. The node must also be listed as removed, or have no data.
+                // This node's absence from the member list does not prove that it was removed, because a cluster that
+                // was recreated from scratch has the same cluster id. Also require that the node is listed as removed,
+                // or that it has no data.
                 var isMissing = cluster.ClusterId == own.ClusterId
                     ? cluster.Members.All(member => member.Node != own.Node) && (removed.Contains(id) || IsEmpty())
                     : IsEmpty();
@@ -117,7 +119,7 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
         }
         catch (Exception error) when (error is HttpRequestException or FormatException or OperationCanceledException)
         {
-            return null; // The peer transport logs why a member cannot be reached.
+            return null; // Nothing to log here: the peer transport already logs why a member is unreachable.
         }
     }
 

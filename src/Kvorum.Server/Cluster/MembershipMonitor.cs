@@ -10,7 +10,10 @@ internal sealed class MembershipMonitor(
     IKvorum node, ServerOptions options, Func<IReadOnlyList<string>> rejectingPeers, ILogger logger,
     TimeProvider time)
 {
-    /// <summary>The text by which a parent process of any release recognizes a removed node's output.</summary>
+    /// <summary>
+    /// Part of the message that a removed node prints. Parent processes of every release look for this text in a node's
+    /// output to detect its removal.
+    /// </summary>
     public const string RemovedText = "was removed from cluster";
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
@@ -37,8 +40,9 @@ internal sealed class MembershipMonitor(
     private int _metadataFormat = Kv.ClusterVersion.Initial;
 
     /// <summary>
-    /// Whether the current membership has listed this process's peer URL. Any later change is an operator's 'member
-    /// update' ahead of a restart, and must not be reverted: peers may have no other way to find the restarted node.
+    /// Whether the membership has listed this node's peer URL at any time since this process started. If the listed URL
+    /// changes after that, an operator has run 'member update' to prepare a restart at a new address. The node must not
+    /// revert that change, because peers may have no other way to find it after the restart.
     /// </summary>
     private volatile bool _isPeerUrlPublished;
     private TimeSpan _republishDelay = TimeSpan.Zero;
@@ -50,13 +54,14 @@ internal sealed class MembershipMonitor(
     public Task<string> Removed => _removed.Task;
 
     /// <summary>
-    /// Whether the membership has listed this node's peer URL since the start. Until then, the node replaces any other
-    /// URL in its membership entry.
+    /// Whether the membership has listed this node's peer URL at any time since this process started. Until that
+    /// happens, the node overwrites any other URL that it finds in its own membership entry.
     /// </summary>
     public bool IsPeerUrlPublished => _isPeerUrlPublished;
 
     /// <summary>
-    /// Observes every status change, so that a 'member update' between two polls is not mistaken for an outdated URL.
+    /// Checks this node's listed peer URL at every status change. Polling alone could miss that the correct URL was
+    /// listed briefly, and would then mistake an operator's later 'member update' for an outdated URL.
     /// </summary>
     public void Follow(KvorumNode running) => _ = running.WaitForAsync(status => ObservePeerUrl(running, status));
 
@@ -64,7 +69,8 @@ internal sealed class MembershipMonitor(
     {
         while (!_removed.Task.IsCompleted)
         {
-            // A single member cannot be removed, so poll less often to let an idle process sleep.
+            // The only member of a cluster cannot be removed. Poll less often in that case, so that an idle process can
+            // sleep.
             var isAlone = node.Status is { Role: NodeRole.Leader, Members.Count: 1 } status
                 && !IsAddressOutdated(status)
                 && _metadataFormat >= status.RequiredVersion;
@@ -164,8 +170,8 @@ internal sealed class MembershipMonitor(
     }
 
     /// <summary>
-    /// Clears this node's peer URL from another member that is still listed with it. Otherwise two members that swapped
-    /// addresses would wait for each other.
+    /// If the membership lists another member with this node's peer URL, clears that member's URL. Otherwise two
+    /// members that have swapped addresses would each wait for the other to give up its old URL.
     /// </summary>
     private async Task ReleaseOwnUrlAsync(MemberAddress own, CancellationToken stop)
     {
@@ -196,7 +202,7 @@ internal sealed class MembershipMonitor(
             return false; // This node is not a member yet, or the cluster takes all addresses from flags.
         }
 
-        // Missing client URLs need no update, because every handshake announces them.
+        // An entry without client URLs does not count as outdated, because every peer handshake announces those URLs.
         var own = OwnAddress();
         return address.Name != own.Name || address.PeerUrl != own.PeerUrl
             || (address.ClientUrls.Count > 0 && !address.ClientUrls.SequenceEqual(own.ClientUrls));
@@ -204,7 +210,8 @@ internal sealed class MembershipMonitor(
 
     private bool ObservePeerUrl(IKvorum running, NodeStatus status)
     {
-        // Ignore the membership until the node has caught up (IsAuthKnown), because it passes through old ones.
+        // Ignore the membership until the node has caught up (IsAuthKnown), because replaying the log takes it through
+        // outdated memberships.
         if (status.Leader is not null && running.IsAuthKnown && ListedPeerUrl(status) == _ownPeerUrl)
         {
             _isPeerUrlPublished = true;

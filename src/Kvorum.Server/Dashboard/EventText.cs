@@ -34,8 +34,8 @@ internal static class EventText
     }
 
     /// <summary>
-    /// Creates an event that is sent only live and never recorded, such as this node's report about another node or the
-    /// cluster.
+    /// Creates an event that is only streamed to the open dashboard pages and is not added to the node's event history.
+    /// An example is this node's report about another node or about the cluster.
     /// </summary>
     public static byte[] Of(string node, string kind, DateTimeOffset at, Action<Utf8JsonWriter> write)
     {

@@ -4,8 +4,9 @@ namespace Kvorum.Server.Dashboard;
 internal static class MemberRoot
 {
     /// <summary>
-    /// Returns a URL that leads to the member's peer port if the member is connected, because its client URL may be
-    /// unreachable from this node. This overrides the fault-injection lab's preference for client URLs.
+    /// Returns a base URL for requests to a member. If the member is connected, the URL leads to its peer port, because
+    /// its client URL may be unreachable from this node. That applies even in fault-injection (lab) mode, which
+    /// otherwise prefers client URLs.
     /// </summary>
     public static string Of(MemberDirectory directory, ulong node) =>
         directory.Status.Members.Any(member => member.Node == node && member.IsConnected)

@@ -168,7 +168,7 @@ internal sealed class NodeFeedReader : IAsyncDisposable
         return null;
     }
 
-    /// <summary>Reports the node's reachability to the pages if it has changed.</summary>
+    /// <summary>Tells the open dashboard pages whether the node is reachable, if that has changed.</summary>
     private void ReportReachability(bool isUp, string? why)
     {
         if (_isUp == isUp)

@@ -11,12 +11,15 @@ internal sealed record MirrorReport(
     string StateHash = "", long KeysFilled = 0, long Resynchronisations = 0, long Failures = 0, long RepairedKeys = 0,
     long RemovedKeys = 0, MirrorComparison? LastComparison = null);
 
-/// <summary>The result of comparing a mirror with its node, key by key.</summary>
+/// <summary>The result of comparing a Redis mirror with its node, key by key.</summary>
 /// <param name="Number">
-/// The number of the latest request for a comparison that this result satisfies. Requests are numbered consecutively.
+/// Requests for a comparison are numbered consecutively. This is the number of the latest request that this result
+/// answers.
 /// </param>
-/// <param name="Repaired">Keys that were missing, or had another value or type.</param>
-/// <param name="Removed">Keys that should not have been there.</param>
+/// <param name="Repaired">
+/// The number of keys that were missing from the mirror, or had a different value or type there.
+/// </param>
+/// <param name="Removed">The number of keys that were in the mirror but should not have been.</param>
 /// <param name="Revision">The node's revision when the comparison ended.</param>
 /// <param name="At">When the comparison ended.</param>
 internal sealed record MirrorComparison(
@@ -30,5 +33,8 @@ internal sealed record MirrorComparison(
     public bool IsEqual => Repaired + Removed == 0;
 }
 
-/// <summary>The response to a request for a mirror comparison: the number that its result will carry.</summary>
+/// <summary>
+/// The response to a request to compare the Redis mirror with its node. It holds the <c>Number</c> that the
+/// comparison's result will have.
+/// </summary>
 internal sealed record ScheduledComparison(long Comparison);

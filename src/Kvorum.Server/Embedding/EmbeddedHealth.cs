@@ -31,8 +31,8 @@ internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
         failures = failures.Length > 0 ? failures : [.. server.SelfCheck.Report().Failures];
         if (failures.Length == 0)
         {
-            // Wait briefly for the check for lost data. It finishes just after the first quorum, unless the backup disk
-            // hangs.
+            // Wait briefly for node.Loss, which checks whether the backups hold data that the cluster has lost. That
+            // check finishes just after the cluster first has a quorum, unless the backup disk hangs.
             await ((Task)node.Loss.WaitAsync(LossWaitMax, cancellationToken))
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             failures = !node.Loss.IsCompleted ? ["the backups have not been compared with the data yet"]

@@ -27,8 +27,8 @@ internal static class RangeEncoding
     public static int SizeOf(in Row row, int valueLength) => FieldSize(ContentSize(row, valueLength));
 
     /// <summary>
-    /// Writes a row. If its value is large, the value and the lease field after it are not written but returned, so
-    /// that the caller can send them in slices. Otherwise returns null.
+    /// Encodes a row into the output, and normally returns null. If the value is large, it returns the value and the
+    /// lease field that follows it instead of writing them, so that the caller can send them in smaller pieces.
     /// </summary>
     public static byte[]? Write(IBufferWriter<byte> output, in Row row, int valueLength)
     {
@@ -40,7 +40,7 @@ internal static class RangeEncoding
         return large;
     }
 
-    /// <summary>The size of the whole response for one row.</summary>
+    /// <summary>Returns the encoded size of a complete range response that contains only this row.</summary>
     public static int SizeOfOnly(V3.ResponseHeader header, in Row row) =>
         FieldSize(header.CalculateSize()) + SizeOf(row, row.ValueLength) + SizeOf(1);
 

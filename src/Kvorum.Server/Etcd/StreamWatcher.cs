@@ -30,12 +30,15 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
 
     public long ReportedAt { get; set; }
 
-    /// <summary>The last revision reported to the client, which would resume after it if it reconnected.</summary>
+    /// <summary>
+    /// The last revision reported to the client. If the client reconnects, it resumes the watch after this revision.
+    /// </summary>
     public long ReportedRevision { get; set; } =
         create.StartRevision > 0 ? create.StartRevision - 1 : watcher.MadeAtRevision;
 
     /// <summary>
-    /// For a work queue's consumer, ends its wait in <see cref="IdleConsumers"/>; null for an ordinary watcher.
+    /// If this watcher belongs to a consumer of a work queue, a callback that ends the consumer's wait in
+    /// <see cref="IdleConsumers"/>. It is null for an ordinary watcher.
     /// </summary>
     public Action? StopWaiting { get; set; }
 
@@ -54,9 +57,10 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
     }
 
     /// <summary>
-    /// Whether a revision is too far before the watcher's start to be reported as progress. Clients resume after the
-    /// last reported revision, and would then get events from before their start. Unlike in etcd, the revision just
-    /// before the start may be reported: that is harmless, and the client's live collections wait for it.
+    /// Whether a revision is too far before the watcher's start revision to be sent in a progress notification. A
+    /// client resumes after the last revision reported to it, and would then receive events from before its start
+    /// revision. Unlike in etcd, the revision immediately before the start may be reported. That is harmless, and the
+    /// live collections of Kvorum's client wait for it.
     /// </summary>
     public bool StartsAfter(long revision) => _startRevision > revision + 1;
 }

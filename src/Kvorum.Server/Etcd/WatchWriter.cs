@@ -83,7 +83,10 @@ internal sealed class WatchWriter(
         return (batch.Count, bytes);
     }
 
-    /// <summary>Adds the prepared events as one response, or as its fragments.</summary>
+    /// <summary>
+    /// Adds the events that <c>Prepare</c> selected to the output, as one watch response or as several fragments of
+    /// one.
+    /// </summary>
     public void AddPrepared(StreamWatcher watcher)
     {
         var events = CollectionsMarshal.AsSpan(_batch);
@@ -116,8 +119,8 @@ internal sealed class WatchWriter(
     }
 
     /// <summary>
-    /// The memory to reserve for an event. Each stream reserves the full size, because a slow stream may be the last to
-    /// hold a shared event.
+    /// Returns the memory to reserve for an event. Although streams share the event, each reserves its full size,
+    /// because a slow stream may end up as the only one that keeps the event in memory.
     /// </summary>
     private long CostOf(SharedEvent next)
     {
@@ -156,7 +159,8 @@ internal sealed class WatchWriter(
     }
 
     /// <summary>
-    /// Collects the already encoded fields of a response; null if an event is too large to have a cached encoding.
+    /// Assembles a watch response from protobuf fields that are already encoded. Returns null if one of the events is
+    /// so large that its encoding is not cached.
     /// </summary>
     private ReadOnlyMemory<byte>[]? Encode(StreamWatcher watcher, ReadOnlySpan<SharedEvent> events, bool isFragment)
     {

@@ -5,8 +5,8 @@ using Google.Protobuf.Reflection;
 namespace Kvorum.Server.Grpc;
 
 /// <summary>
-/// Counts the fields of an encoded message without allocating. Two bytes can expand to a 100-byte object, so a length
-/// limit alone does not bound the memory for parsing.
+/// Counts the fields of an encoded protobuf message without allocating. A limit on the message's length does not bound
+/// the memory needed to parse it, because two encoded bytes can become a 100-byte object.
 /// </summary>
 internal static class FieldCount
 {

@@ -120,7 +120,8 @@ internal sealed class GrpcHost
     }
 
     /// <summary>
-    /// Delays the rejection of a watch, because older Go clients retry at once, which would keep the node overloaded.
+    /// Delays rejecting a watch during overload. Older versions of etcd's Go client retry a rejected watch immediately,
+    /// which would keep the node overloaded.
     /// </summary>
     private async Task PaceAsync(GrpcMethod method, GrpcCall? call, Exception failure)
     {
@@ -152,8 +153,9 @@ internal sealed class GrpcHost
     {
         var response = http.Response;
 
-        // Make etcd's Go client try another endpoint. It treats nearly every unary call as a write, even a login, and
-        // retries a write only after this exact text. The real cause goes in a header.
+        // Make etcd's Go client try another endpoint. That client treats nearly every unary call as a write, even a
+        // login, and retries a write only if the error message is exactly RetryWriteText. Send the real cause in a
+        // header instead.
         if (failure is NodeImpairedException && !hadEffect && method is { IsStreaming: false, Name: not "Range" })
         {
             response.Headers[KvorumMetadata.Reason] = detail;
@@ -204,8 +206,9 @@ internal sealed class GrpcHost
     }
 
     /// <summary>
-    /// Adds the header that reports a finished migration from another cluster. It runs when the response starts rather
-    /// than when the call does, because a lagging node may apply the migration during the call.
+    /// Adds the response header that tells clients that a migration from another cluster has finished. This runs when
+    /// the response starts, not when the call starts, because a lagging node may apply the migration's last entry
+    /// during the call.
     /// </summary>
     private Task AddMigrationAsync(object response)
     {

@@ -3,7 +3,10 @@ namespace Kvorum.Server.Doctor;
 /// <summary>Derives a cluster's problems from the collected node reports. Makes no network calls.</summary>
 internal static class Diagnosis
 {
-    /// <summary>Describes a cluster without findings. During an election, some nodes know no leader.</summary>
+    /// <summary>
+    /// Returns the summary for a cluster in which no problem was found. Some nodes may not know a leader, because an
+    /// election may be in progress.
+    /// </summary>
     public static string Summary(Checkup checkup) =>
         checkup.Responding.Select(node => node.Now.Leader).FirstOrDefault(name => name is not null) is { } leader
             ? $"Nothing is wrong: {leader} is the leader; "
@@ -76,7 +79,10 @@ internal static class Diagnosis
             .Concat(ArchiveFindings.Of(checkup));
     }
 
-    /// <summary>Adds the problems that the nodes report, and drops each symptom whose cause is listed.</summary>
+    /// <summary>
+    /// Merges the given findings with the problems from the nodes' own self-checks. A finding that is only a symptom of
+    /// another finding in the result is dropped.
+    /// </summary>
     public static IReadOnlyList<Finding> Merge(IReadOnlyList<Finding> observed, IEnumerable<NodeReport> nodes)
     {
         var reported = nodes.SelectMany(node => node.SelfCheck?.Problems ?? []).DistinctBy(problem => problem.Key)

@@ -19,8 +19,8 @@ internal sealed partial class SelfCheck(
     private readonly GrowthTrend _disk = new();
 
     /// <summary>
-    /// The number of samples over which a problem must persist. The window is measured in samples rather than time, so
-    /// that a pause of this process is not blamed on other nodes.
+    /// The number of consecutive samples in which a problem must appear before it is reported. Samples are counted
+    /// instead of elapsed time, so that a pause of this process is not blamed on other nodes.
     /// </summary>
     private readonly int _windowSamples = (int)Math.Max(5, 4 * (context.Options.ElectionTimeout / Interval));
 
@@ -83,8 +83,8 @@ internal sealed partial class SelfCheck(
     }
 
     /// <summary>
-    /// Forecasts when the quota and the disk will be full. The Raft log, and key history that is trimmed automatically,
-    /// are excluded because their growth is temporary.
+    /// Forecasts when the storage quota will be reached and when the disk will be full. The forecast ignores the Raft
+    /// log and any key history that is compacted automatically, because they grow only temporarily.
     /// </summary>
     private SelfReport Forecast(Sample sample, NodeReport own)
     {
@@ -95,7 +95,8 @@ internal sealed partial class SelfCheck(
         return new SelfReport(
             [],
             own.StoreBytesMax is { } quota ? _data.Add(second, used, quota - used) : null,
-            // Ignore a distant forecast from a one-minute trend, which other programs' temporary files can cause.
+            // Drop a disk-full forecast that is based on a minute or less and is not urgent. Other programs' temporary
+            // files can cause such a trend.
             disk is { IsDue: false, WindowSeconds: <= 60 } ? null : disk);
     }
 

@@ -1,8 +1,8 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// Cleans and checks paths that no shell has processed. Almost any text is a valid relative path, so a stray quote
-/// would silently put data outside the intended volume.
+/// Cleans up and checks user-supplied paths for which no shell has removed quotes or expanded "~". Almost any text is a
+/// valid relative path, so a stray quote would otherwise silently put data outside the intended volume.
 /// </summary>
 internal static class UserInputPath
 {
@@ -69,7 +69,7 @@ internal static class UserInputPath
         var home = Environment.GetFolderPath(
             Environment.SpecialFolder.UserProfile, Environment.SpecialFolderOption.DoNotVerify);
 
-        // Container runtimes set HOME to "/" for a user that has none.
+        // Treat "/" as no home directory: container runtimes set HOME to "/" for a user without one.
         return home.Length > 1
             ? home + path[1..]
             : throw new FormatException("a path without '~', because this user has no home directory");

@@ -4,8 +4,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// Wraps a node's transport, and drops or delays messages according to the lab's faults. Neither the node nor the
-/// transport is notified: a cut link is silent, but its connections stay open.
+/// Wraps a node's transport, and drops or delays messages according to the injected faults. Neither the node nor the
+/// transport is told about a fault: a link that is cut delivers no messages, but its connections stay open.
 /// </summary>
 internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimeProvider time) : ITransport, IDisposable
 {
@@ -43,7 +43,8 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
         var (to, from) = lab.RulesOf(peer);
         if (!to.IsCut && !from.IsCut)
         {
-            transport.Reset(peer); // A cut link is not reset: its real connection is healthy, and has nothing buffered.
+            // Skipped during a simulated cut: the real connection is then healthy and has nothing buffered.
+            transport.Reset(peer);
         }
     }
 

@@ -5,15 +5,19 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// Controls access to the lab. Any web page can send requests to localhost, so a browser request must come from a
-/// member's own page. Its origin must match, and it needs a custom header that cross-origin pages cannot set.
+/// Controls access to the fault-injection routes under <c>/lab</c>. Any web page can send requests to localhost, so a
+/// browser's request is accepted only from a page that a member serves. The request must have a matching origin, and a
+/// custom header that cross-origin pages cannot set.
 /// </summary>
 internal sealed class LabAccessCheck(LabOptions lab, Origins origins)
 {
     public const string Header = "Kvorum-Lab";
     public const string HeaderValue = "1";
 
-    /// <summary>The User-Agent prefix of browsers, which also identifies those that send no origin.</summary>
+    /// <summary>
+    /// The prefix of a browser's User-Agent header. It identifies a request as coming from a browser even if it has no
+    /// Origin header.
+    /// </summary>
     private const string BrowserName = "Mozilla/";
 
     /// <exception cref="ProblemException">Access is denied.</exception>

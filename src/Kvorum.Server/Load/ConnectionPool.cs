@@ -7,12 +7,16 @@ namespace Kvorum.Server;
 /// Decides which client connections stay open when there is not enough capacity for all. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A connection that exceeds the capacity is temporary, and is closed soon. It becomes a regular ("lasting") one if a
-/// user who may use the reserve authenticates on it. When the pool holds too much memory, a connection of the user who
-/// holds the most is closed: the one with the largest buffers, and among equals the newest. Closing a connection is the
-/// only way to reclaim memory, because clients reconnect and resume, whereas they treat a cancelled watcher as final.
+/// <para>A connection that is accepted beyond the capacity is "temporary", and is closed soon. It becomes a regular
+/// ("lasting") connection if a user who is entitled to the reserved slots authenticates on it.</para>
+/// <para>When the pool uses too much memory, it closes a connection of the user who uses the most. It picks the
+/// connection with the largest buffers, and the newest in case of a tie. Memory is reclaimed only by closing
+/// connections, never by cancelling watchers: clients reconnect and resume after a closed connection, but treat a
+/// cancelled watcher as final.</para>
 /// </remarks>
-/// <param name="countMax">The web server's limit, at which it would refuse root too.</param>
+/// <param name="countMax">
+/// The web server's own connection limit. At that limit, the web server would refuse even the root user.
+/// </param>
 internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerLimits.ClientConnectionsMax)
 {
     private const int TemporaryMin = 32;
@@ -20,11 +24,15 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     private readonly Lock _lock = new();
     private readonly HashSet<OpenConnection> _lasting = [];
 
-    /// <summary>The temporary connections, oldest first.</summary>
+    /// <summary>
+    /// The temporary connections, oldest first. These were accepted beyond the pool's capacity, and are closed soon
+    /// unless they get a regular slot.
+    /// </summary>
     private readonly List<OpenConnection> _temporary = [];
 
     /// <summary>
-    /// Temporary connections that were closed in favour of newer ones. They hold their memory until they have ended.
+    /// Temporary (over-capacity) connections that are being closed to make room for newer ones. Their memory stays in
+    /// use until they have finished closing.
     /// </summary>
     private readonly HashSet<OpenConnection> _displaced = [];
 
@@ -33,12 +41,15 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     private volatile int _capacity = int.MaxValue;
     private string _shortage = "";
 
-    /// <summary>How many connections may exceed <see cref="LastingMax"/>, because they opened before it fell.</summary>
+    /// <summary>
+    /// How many connections are allowed beyond <see cref="LastingMax"/> because they were opened before that limit was
+    /// lowered.
+    /// </summary>
     private int _tolerated;
 
     /// <summary>
-    /// The bytes to free because the pool exceeds its memory limit plus the reserve, or because there are too many
-    /// connections.
+    /// How many bytes must be freed by closing connections. It is positive if connections use more memory than their
+    /// limit plus the budget's reserve, or if there are too many connections.
     /// </summary>
     public long ExcessBytes => Math.Max(
         budget.BytesOf(Pool.Connections) - budget.LimitOf(Pool.Connections) - budget.ReserveBytes,
@@ -52,14 +63,16 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     public int LastingMax => Math.Max(0, CountMax - (2 * ReserveCount));
 
     /// <summary>
-    /// Whether another resource, such as file descriptors, allows fewer connections than the web server does.
+    /// Whether the connection limit has been reduced below the web server's own limit by a shortage of some resource,
+    /// such as file descriptors.
     /// </summary>
     public bool IsReduced => _capacity < countMax;
 
     private int CountMax => Math.Min(_capacity, countMax);
 
     /// <summary>
-    /// The number of slots in each of two reserves: one for temporary connections, and one for authenticated users.
+    /// The size of each of the two sets of reserved connection slots. One set is for temporary (over-capacity)
+    /// connections, and the other for authenticated users.
     /// </summary>
     private int ReserveCount => Math.Max(CountMax / 40, Math.Clamp(CountMax / 16, 1, 8));
 
@@ -80,11 +93,11 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         Math.Min(ReserveCount, Math.Max(TemporaryMin, budget.ReserveBytes / MemoryCosts.ConnectionBytes));
 
     /// <summary>
-    /// Sets the connection limit that another resource, such as file descriptors, imposes. When the limit falls, open
-    /// connections stay as long as half of the temporary slots remain. So opening a snapshot's files or a peer
-    /// connection does not disconnect a client.
+    /// Sets the connection limit that a resource such as file descriptors imposes. When the limit is lowered, existing
+    /// connections stay open as long as half of the slots for temporary connections remain. That way, no client is
+    /// disconnected just because the node opens a snapshot's files or a peer connection.
     /// </summary>
-    /// <param name="shortage">The text that names that resource as the cause of a refusal.</param>
+    /// <param name="shortage">The text that names the scarce resource in the error for a refused connection.</param>
     public void Resize(int capacity, string shortage)
     {
         lock (_lock)
@@ -96,7 +109,9 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         }
     }
 
-    /// <summary>Admits a connection, if necessary by displacing a temporary one.</summary>
+    /// <summary>
+    /// Admits a new connection. If necessary, it makes room by closing a temporary (over-capacity) connection.
+    /// </summary>
     /// <returns>Null if the new connection was closed instead, because too many others are still closing.</returns>
     public OpenConnection? Add(ConnectionContext context, ConnectionBuffers buffers, long bytes)
     {
@@ -161,10 +176,13 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     }
 
     /// <summary>
-    /// Closes connections to free memory: anonymous ones first, then those of the user who holds the most.
+    /// Closes connections to free memory. It closes unauthenticated connections first, then those of the user who holds
+    /// the most memory.
     /// </summary>
-    /// <param name="bytesOf">Returns how much of the scarce kind of memory a connection holds.</param>
-    /// <returns>The bytes that it could not free.</returns>
+    /// <param name="bytesOf">
+    /// Returns how many bytes a connection holds of the kind of memory that must be freed.
+    /// </param>
+    /// <returns>The number of requested bytes that could not be freed.</returns>
     public long Free(long bytes, Func<OpenConnection, long> bytesOf)
     {
         List<OpenConnection> closed = [];
@@ -214,7 +232,10 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         return _lasting.Add(connection);
     }
 
-    /// <returns>The connection that must be closed, which may be the new one; null if a slot was free.</returns>
+    /// <returns>
+    /// The connection that the caller must close to stay within the limit, which may be the one passed in; null if none
+    /// must be closed.
+    /// </returns>
     private OpenConnection? AddTemporary(OpenConnection connection)
     {
         OpenConnection? displaced = null;
@@ -236,12 +257,13 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     }
 
     /// <summary>
-    /// Picks a temporary connection of an ordinary user, whose login failed to get it a regular slot, or else the
-    /// oldest one from the address that has the most.
+    /// Chooses which temporary (over-capacity) connection to close. It prefers one on which an ordinary user has logged
+    /// in without getting a regular slot. Otherwise it picks the oldest one from the client address that has the most
+    /// temporary connections.
     /// </summary>
     /// <remarks>
-    /// Connections that have sent no request are not preferred, because one of them may be root's, still in its TLS
-    /// handshake.
+    /// It does not prefer connections that have sent no request yet, because such a connection may belong to the root
+    /// user and still be in its TLS handshake.
     /// </remarks>
     private OpenConnection ChooseTemporaryToClose() => _temporary.Find(other => other.Owner.Rank is Rank.User)
         ?? _temporary.GroupBy(other => other.Source).OrderByDescending(source => source.Count()).First().First();

@@ -38,8 +38,8 @@ internal sealed class RedisMirror(
     {
         try
         {
-            // This watcher never receives events, but makes the node keep its recent ones. After a short outage, the
-            // mirror resumes from those instead of reading the store's history.
+            // This watcher never receives events. It exists only to make the node keep recent events in memory, so that
+            // after a short outage the mirror can resume from them instead of reading the store's history.
             using var keeper = kvorum.Watch(new WatchOptions(new byte[1], default, long.MaxValue), static _ => { });
             while (true)
             {

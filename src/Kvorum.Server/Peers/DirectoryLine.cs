@@ -5,16 +5,19 @@ namespace Kvorum.Server;
 /// <summary>
 /// The handshake line that describes the sender's data directory (docs/formats.md, "Foreign directories").
 /// </summary>
-/// <param name="PeerUrl">The URL at which the sender can be dialled; null from releases up to 0.5.</param>
+/// <param name="PeerUrl">
+/// The URL at which the sender can be dialled; null if the sender runs release 0.5 or earlier.
+/// </param>
 /// <param name="Incarnations">
-/// The ids of the sender's data directory and of those of the peers it has connected to; empty from releases up to 0.5.
+/// The id of the sender's data directory, and the ids of the data directories of the peers that it has connected to. It
+/// is empty if the sender runs release 0.5 or earlier.
 /// </param>
 internal sealed record DirectoryLine(Uri? PeerUrl, IReadOnlyList<ulong> Incarnations)
 {
     private const string Prefix = "\ndirectory ";
     private const string NoUrl = "-";
 
-    // These two limits leave space for the other lines in PeerLimits.TextBytesMax.
+    // These two limits keep this line short enough for the whole handshake text to fit in PeerLimits.TextBytesMax.
     private const int UrlBytesMax = 512;
     private const int IncarnationsMax = 64;
 
@@ -31,7 +34,10 @@ internal sealed record DirectoryLine(Uri? PeerUrl, IReadOnlyList<ulong> Incarnat
         }
     }
 
-    /// <returns>The text before the line, and the line; <see cref="None"/> if it is missing.</returns>
+    /// <returns>
+    /// The handshake text before the "directory" line, and the parsed line. If there is no such line, the whole text
+    /// and <see cref="None"/>.
+    /// </returns>
     public static (string Before, DirectoryLine Line) Split(string text)
     {
         if (text.Split(Prefix, 2) is not [var before, var rest])

@@ -25,7 +25,10 @@ internal sealed class FormerPeers(TimeProvider time)
         }
     }
 
-    /// <summary>Forgets a node that is a peer again, because its removal was rolled back.</summary>
+    /// <summary>
+    /// Removes a node from the list of former peers. Called when the node's removal was rolled back, so that it is a
+    /// peer again.
+    /// </summary>
     public void Forget(ulong node)
     {
         lock (_lock)

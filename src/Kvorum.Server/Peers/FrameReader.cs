@@ -8,7 +8,9 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class FrameReader(ulong peer, PeerGate gate)
 {
-    /// <summary>The bytes of the current incomplete frame that have been reported as progress.</summary>
+    /// <summary>
+    /// How many bytes of the current, partly received frame have already been reported to the node as progress.
+    /// </summary>
     private long _reportedBytes;
 
     /// <summary>Delivers all complete frames in <paramref name="input"/>, and advances it past them.</summary>
@@ -32,7 +34,8 @@ internal sealed class FrameReader(ulong peer, PeerGate gate)
 
             _reportedBytes = 0;
 
-            // Give each frame its own array. A cached log entry keeps its frame alive, and would pin a shared buffer.
+            // Copy each frame into its own array. A cached log entry refers to its frame's memory, so it would keep an
+            // entire shared buffer alive.
             Memory<byte> frame = LargeArray.Allocate(length);
             input.Slice(PeerWire.FrameHeaderBytes, length).CopyTo(frame.Span);
             if (PeerWire.FrameChecksum(frame.Span) != checksum)

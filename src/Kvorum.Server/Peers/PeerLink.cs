@@ -11,7 +11,7 @@ namespace Kvorum.Server;
 /// The link is up while both work. When the incoming connection breaks, the outgoing one stays open. Closing it would
 /// break the peer's incoming connection, and the two nodes would disconnect each other forever.
 /// </remarks>
-#pragma warning disable CA1001 // The fields hold no unmanaged resource unless a wait handle is requested.
+#pragma warning disable CA1001 // The disposable fields need no disposal unless a wait handle is requested.
 internal sealed partial class PeerLink
 #pragma warning restore CA1001
 {
@@ -26,8 +26,8 @@ internal sealed partial class PeerLink
     private volatile PeerOutgoing? _outgoing;
 
     /// <summary>
-    /// A URL to which the peer may have moved. Dials alternate between it and the membership's URL until the
-    /// membership's URL works.
+    /// A URL to which the peer may have moved. Connection attempts alternate between this URL and the one in the
+    /// cluster membership, until the latter works.
     /// </summary>
     private volatile Uri? _suggestedUrl;
     private Uri? _configuredUrl;
@@ -62,20 +62,28 @@ internal sealed partial class PeerLink
 
     public bool IsUp => _isUp;
 
-    /// <summary>Whether the peer's last response to a dial was that this node is not a member.</summary>
+    /// <summary>
+    /// Whether the peer rejected this node's last connection attempt on the grounds that this node is not a member.
+    /// </summary>
     public bool IsRefusedAsStranger => _isRefusedAsStranger;
 
     /// <summary>
-    /// Whether the peer runs release 0.1 or 0.2, judging by its last response, which offered no reverse connections.
+    /// Whether the peer runs release 0.1 or 0.2. This is inferred from its last handshake response: those releases do
+    /// not announce support for reverse connections.
     /// </summary>
     public bool IsOfOldRelease { get; private set; }
 
-    /// <summary>The URL at which the peer is connected, or else the membership's.</summary>
+    /// <summary>
+    /// The URL of the current outgoing connection; if there is none, the peer's URL in the cluster membership.
+    /// </summary>
     public Uri? PeerUrl => _outgoing?.Url ?? _peer.PeerUrl;
 
     public IReadOnlyList<string> ClientUrls => _clientUrls;
 
-    /// <summary>Whether any dial has succeeded, or a dial of the membership's URL has failed.</summary>
+    /// <summary>
+    /// Whether the outcome of dialling the peer is known: either some attempt has succeeded, or an attempt at the
+    /// peer's URL in the cluster membership has failed.
+    /// </summary>
     public bool WasDialled => _hasConnected || _failedUrl == _peer.PeerUrl;
 
     public PeerTraffic Traffic { get; } = new();
@@ -95,8 +103,9 @@ internal sealed partial class PeerLink
     public void Reset() => _outgoing?.Abort();
 
     /// <summary>
-    /// Detects a duplicate of the peer. Returns the URL of the outgoing connection if it leads to a different process
-    /// from the one that has just dialled this node (<paramref name="caller"/>); otherwise null.
+    /// Detects that two processes are running as the same peer. Returns the URL of the outgoing connection if that
+    /// leads to a different process from the one that has just dialled this node (<paramref name="caller"/>); otherwise
+    /// null.
     /// </summary>
     public Uri? UrlOfOtherProcess(ProcessLine caller) =>
         _outgoing?.Url is { } url && _dialledProcess.Id is not 0 and var id && caller.Id != 0 && caller.Id != id
@@ -117,7 +126,8 @@ internal sealed partial class PeerLink
             _transport.Jobs.RunAsync(Job.PeerReverseDial, stop => OfferReverseAsync(gate, stop), _stop.Token)));
 
     /// <summary>
-    /// Adds a URL that the peer has announced as a candidate to dial. It never downgrades from TLS to plaintext.
+    /// Records a URL that the peer has announced, as another URL to try when dialling it. An http URL is ignored if the
+    /// peer's known URL is https.
     /// </summary>
     public void Suggest(Uri url)
     {
@@ -150,7 +160,7 @@ internal sealed partial class PeerLink
                 }
                 else
                 {
-                    dialled.Dispose(); // The dial loop notices, and dials the new address.
+                    dialled.Dispose(); // Closing the connection makes the dial loop dial the new address.
                 }
             }
         }
@@ -159,7 +169,10 @@ internal sealed partial class PeerLink
         _nudge.Release();
     }
 
-    /// <summary>Closes both connections to a removed peer. The gate is notified before this method returns.</summary>
+    /// <summary>
+    /// Closes the incoming and outgoing connections of a removed peer. Before returning, it tells the node through
+    /// <c>gate</c> that the link is down.
+    /// </summary>
     /// <returns>A task that completes when all of the link's work has ended.</returns>
     public Task RetireAsync(PeerGate? gate)
     {
@@ -203,7 +216,8 @@ internal sealed partial class PeerLink
     }
 
     /// <summary>
-    /// Delivers frames from a connection until it breaks; a newer one from the same peer replaces it.
+    /// Delivers the frames from an incoming connection to the node until the connection breaks or is replaced by a
+    /// newer connection from the same peer.
     /// </summary>
     public async Task ReceiveAsync(PipeReader input, Action close, PeerGate gate)
     {
@@ -241,9 +255,9 @@ internal sealed partial class PeerLink
     }
 
     /// <summary>
-    /// Closes a connection after the peer's URL has changed between http and https, but only if the new URL already
-    /// works. A peer announces its new scheme before the restart that enables it, and until then the old connection
-    /// must stay.
+    /// Closes the outgoing connection after the peer's URL has changed between http and https, but only if the new URL
+    /// already works. A peer announces its new scheme before it restarts with that scheme, and the old connection must
+    /// stay open until that restart.
     /// </summary>
     private async Task CloseIfServedAsync(PeerOutgoing dialled, Uri url)
     {
@@ -259,7 +273,7 @@ internal sealed partial class PeerLink
         }
         catch (PeerHttpException)
         {
-            // An old release has responded, so the URL works.
+            // The probe was rejected by a peer that runs an old release. It did respond, so the new URL works.
         }
 
         dialled.Dispose();
@@ -372,7 +386,7 @@ internal sealed partial class PeerLink
         {
             if (outgoing.Url != _peer.PeerUrl && dialled.PeerUrl != _peer.PeerUrl)
             {
-                outgoing.Dispose(); // The peer moved while its old address was dialled.
+                outgoing.Dispose(); // The peer's URL changed while this node was dialling the old one.
                 return;
             }
 
@@ -397,8 +411,8 @@ internal sealed partial class PeerLink
     }
 
     /// <summary>
-    /// Switches to a new outgoing connection. Frames on the previous one may be lost, so the gate is notified. The
-    /// caller holds the state lock.
+    /// Switches to a new outgoing connection. Frames sent on the previous connection may have been lost, so the node is
+    /// notified through <c>gate</c>. The caller must hold <c>_stateLock</c>.
     /// </summary>
     private void ReplaceOutgoing(PeerOutgoing outgoing, PeerGate gate)
     {
@@ -434,8 +448,8 @@ internal sealed partial class PeerLink
     }
 
     /// <summary>
-    /// Notifies the gate that the link went up or down. The caller holds the state lock, so changes arrive in order and
-    /// only once.
+    /// Tells the node through <c>gate</c> that the link went up or down. The caller must hold <c>_stateLock</c>, which
+    /// ensures that changes are reported in order and only once.
     /// </summary>
     private void SetUp(bool isUp, PeerGate gate)
     {

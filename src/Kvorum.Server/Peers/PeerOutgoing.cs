@@ -4,9 +4,9 @@ namespace Kvorum.Server;
 
 /// <summary>An established connection on which this node sends frames to one peer.</summary>
 /// <remarks>
-/// A sender copies its frame into the buffer under a short lock. If no write is in progress, it starts one on its own
-/// thread: that never blocks, and is faster than waking another thread. A pool thread writes the frames that accumulate
-/// meanwhile in one batch, so more load means fewer system calls per frame.
+/// A sending thread copies its frame into the buffer under a short lock. If no write is in progress, that thread starts
+/// the write itself, which never blocks and is faster than waking another thread. Frames that accumulate during a write
+/// are written in one batch by a thread-pool thread, so a higher load means fewer system calls per frame.
 /// </remarks>
 internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : IThreadPoolWorkItem, IDisposable
 {
@@ -18,7 +18,10 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
     /// <summary>The address that was dialled; null for a reverse connection, which the peer dialled.</summary>
     public Uri? Url => url;
 
-    /// <summary>The peer said in the handshake that it can send on a reverse connection.</summary>
+    /// <summary>
+    /// Whether the peer announced in the handshake that it supports reverse connections, on which it sends frames
+    /// although this node dialled.
+    /// </summary>
     public bool OffersReverse { get; init; }
 
     /// <summary>Queues a frame; returns false if it was dropped.</summary>
@@ -57,8 +60,8 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
         }
         catch (Exception error) when (error is IOException or ObjectDisposedException or OperationCanceledException)
         {
-            // The connection was reset or closed by a failed write, or this node is stopping. In each case it has
-            // ended.
+            // The connection was reset, a failed write closed it, or this node is stopping. In each case the connection
+            // has ended, so return normally.
         }
     }
 
@@ -104,7 +107,10 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
         }
     }
 
-    /// <param name="isOnce">Whether to write only one batch, and leave later frames to a pool thread.</param>
+    /// <param name="isOnce">
+    /// Whether to write only the frames that are queued now. Any frames that are queued later are then written by a
+    /// thread-pool thread.
+    /// </param>
     private async Task WriteAsync(bool isOnce)
     {
         try

@@ -9,7 +9,7 @@ namespace Kvorum.Server;
 /// Exchanges frames with peers over TCP. This node sends on a connection that it dials to each peer, and receives on
 /// the connection that the peer dials.
 /// </summary>
-#pragma warning disable CA1001 // The field holds no unmanaged resource unless a wait handle is requested.
+#pragma warning disable CA1001 // Its CancellationTokenSource needs no disposal unless a wait handle is requested.
 internal sealed class PeerTransport : ITransport
 #pragma warning restore CA1001
 {
@@ -29,8 +29,8 @@ internal sealed class PeerTransport : ITransport
     private volatile Dictionary<ulong, PeerLink> _links = [];
 
     /// <summary>
-    /// Links to nodes that the gate accepted although they are not in the peer list. This node receives from them but
-    /// never dials them. Guarded by <c>_peersLock</c>.
+    /// The links to "guests": nodes whose handshake was accepted although they are not in the peer list. This node
+    /// receives from them but never dials them. Guarded by <c>_peersLock</c>.
     /// </summary>
     private readonly Dictionary<ulong, PeerLink> _guests = [];
     private volatile PeerGate? _gate;
@@ -54,8 +54,9 @@ internal sealed class PeerTransport : ITransport
     public PeerTransportOptions Options => _options;
 
     /// <summary>
-    /// Whether the peer port is open. A node starts dialling before then, but requests no reverse connections, because
-    /// peers cannot be expected to reach it yet.
+    /// Whether this node's peer port is open. The node starts dialling its peers before that. Until the port is open,
+    /// it is normal that peers cannot dial it, so it requests no reverse connections (on which the listening side
+    /// sends).
     /// </summary>
     public bool IsListening { get; set; }
 
@@ -67,7 +68,7 @@ internal sealed class PeerTransport : ITransport
     public long FramesDropped =>
         Interlocked.Read(ref _retiredFramesDropped) + _links.Values.Sum(link => link.Traffic.FramesDropped);
 
-    /// <summary>The total size of the frames that were queued on a connection.</summary>
+    /// <summary>The total size of all frames that have been queued for sending to peers.</summary>
     public long BytesSent =>
         Interlocked.Read(ref _retiredBytesSent) + _links.Values.Sum(link => link.Traffic.BytesSent);
 
@@ -286,7 +287,7 @@ internal sealed class PeerTransport : ITransport
             return null;
         }
 
-        // The gate is not null, because it has just accepted the hello.
+        // _gate is not null, because its Judge method has just accepted the peer's handshake.
         var gate = _gate!;
         var output = connection.Transport.Output;
         if (received.IsReverse && !link.TryAcceptReverse())
@@ -355,8 +356,9 @@ internal sealed class PeerTransport : ITransport
             return (verdict, reason);
         }
 
-        // Check for a duplicate process before calling the gate. The gate would mistake an older copy of the member's
-        // directory for data loss, and withdraw the member's right to vote.
+        // Check for a second process with the same member id before calling gate.Judge. If that process runs on an
+        // older copy of the member's directory, Judge would conclude that the member lost data, and withdraw its right
+        // to vote.
         if (_links.GetValueOrDefault(received.Hello.Node) is { } link
             && link.UrlOfOtherProcess(received.Process) is { } url)
         {
@@ -370,15 +372,15 @@ internal sealed class PeerTransport : ITransport
             return (PeerVerdict.Foreign, PeerHandshake.ForeignText);
         }
 
-        // The gate may block on a disk write, so call it on another thread.
+        // gate.Judge may block on a disk write, so call it on another thread.
         var refusal = await Task.Run(() => gate.Judge(received.Hello)).ConfigureAwait(false);
         if (refusal is null)
         {
             return (PeerVerdict.Welcome, "");
         }
 
-        // Use the gate's reason to tell whether the peer's removal is committed. A missing link does not prove that,
-        // because links also end for other reasons.
+        // Check the text of the refusal to find out whether the peer's removal from the cluster is committed. The
+        // peer's absence from _links does not prove that, because links are also removed for other reasons.
         var isRemoved = refusal.Contains(PeerIncarnationStore.RemovedText, StringComparison.Ordinal);
         var removed = isRemoved ? IdentityExchange.RemovedLine : "";
         return _links.ContainsKey(received.Hello.Node)
@@ -398,8 +400,8 @@ internal sealed class PeerTransport : ITransport
     }
 
     /// <summary>
-    /// Returns the peer's link. For an accepted node that is not in the peer list (a guest), it creates one, or returns
-    /// null if there are too many guests.
+    /// Returns the link to a node. If the node is a guest (accepted although it is not in the peer list), this creates
+    /// the link on first use, or returns null if there are too many guests.
     /// </summary>
     private PeerLink? LinkOf(ulong node)
     {
@@ -423,7 +425,8 @@ internal sealed class PeerTransport : ITransport
     }
 
     /// <summary>
-    /// Converts a member's address. If its name or URL is missing, the previously known value is kept.
+    /// Converts a <c>MemberAddress</c> to a <c>ServerMember</c>. If the address lacks a name or a URL, the previously
+    /// known one is used.
     /// </summary>
     private ServerMember MemberOf(MemberAddress peer, Dictionary<ulong, PeerLink> known)
     {
@@ -461,8 +464,8 @@ internal sealed class PeerTransport : ITransport
             _links = links;
             _retiring.RemoveAll(task => task.IsCompleted);
 
-            // Disconnect the nodes that were not in the old peer list. They dial again and are checked against the new
-            // membership.
+            // Disconnect the guests: nodes that were accepted although they were not in the old peer list. They will
+            // dial again, and are then checked against the new membership.
             _retiring.AddRange(_guests.Values.Select(guest => guest.RetireAsync(_gate)));
             _guests.Clear();
             foreach (var (node, link) in before.Where(pair => !links.ContainsKey(pair.Key)))

@@ -5,8 +5,9 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Announces cluster versions in a line after the handshake's client URLs. Nodes of version 1 reject any change to the
-/// hello, but read only the first of these lines.
+/// Announces a node's cluster versions in the peer handshake, as an extra line of text after its client URLs. The
+/// versions cannot go into the binary hello, because nodes of cluster version 1 reject any change to it. Those nodes
+/// read only the first line of the text, so they ignore the extra line.
 /// </summary>
 internal static class VersionLine
 {
@@ -30,8 +31,8 @@ internal static class VersionLine
     }
 
     /// <summary>
-    /// Splits a handshake's text into client URLs and versions. It ignores words that later builds may add, and treats
-    /// an invalid line as absent.
+    /// Splits the text of a peer handshake into the client URLs and the version line. Extra words on that line are
+    /// ignored, because later releases may add some. An invalid version line is treated as absent.
     /// </summary>
     public static (string ClientUrls, PeerVersions Versions) Split(string text) =>
         text.Split(Prefix, 2) is [var urls, var line] && line.Split(' ', '\n') is [var first, var second, ..]

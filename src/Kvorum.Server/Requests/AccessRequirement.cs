@@ -3,7 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The access that an operation requires: a rule, and optionally permission to read a range or run a command.
+/// What a caller needs in order to perform an operation: an access level (<c>Rule</c>), and optionally permission to
+/// read a key range or to run a command.
 /// </summary>
 internal readonly record struct AccessRequirement(Access Rule, Command? Command = null)
 {

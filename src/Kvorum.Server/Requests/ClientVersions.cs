@@ -16,7 +16,9 @@ internal sealed class ClientVersions
     public void Count(bool isStream, string? version) =>
         Interlocked.Increment(ref (isStream ? _streams : _unary)[Math.Max(0, Array.IndexOf(Names, version))]);
 
-    /// <summary>Returns the call counts of "unknown" and of each version that has been seen.</summary>
+    /// <summary>
+    /// Returns the number of calls for each client version that has been seen. The entry "unknown" is always included.
+    /// </summary>
     public IEnumerable<(string Version, long Calls)> Of(bool isStream) => Names
         .Select((name, i) => (Version: name, Calls: Volatile.Read(ref (isStream ? _streams : _unary)[i])))
         .Where((row, i) => i == 0 || row.Calls > 0);

@@ -7,7 +7,10 @@ internal enum FrontEnd
     /// <summary>etcd's JSON gateway, also over WebSockets.</summary>
     Json,
 
-    /// <summary>REST, <c>/keys</c>, the short form, the dashboard and the lab.</summary>
+    /// <summary>
+    /// Kvorum's own HTTP routes: the REST API, <c>/keys</c>, the short-form API (<c>/{key}</c>), the dashboard and
+    /// <c>/lab</c>.
+    /// </summary>
     Http,
 
     /// <summary>Health, version and metrics.</summary>

@@ -25,7 +25,7 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
         if (to is null || to != directory.Status.Leader)
         {
             await TransferAsync(to, http).ConfigureAwait(false);
-            // Catch up, so that the response names the new leader.
+            // Wait for this node to catch up with the cluster, so that the response names the new leader.
             await ClientRequest.Of(http).TryCatchUpAsync().ConfigureAwait(false);
         }
 
@@ -41,7 +41,8 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
         }
         catch (OutcomeUnknownException) when (directory.Status.Leader is { } leader)
         {
-            // The transfer's outcome is unknown, so judge it by the current leader. A failed transfer is harmless.
+            // The transfer's outcome is unknown, so decide whether it succeeded by checking who the leader is now. A
+            // failed transfer is harmless.
             if (to is null ? leader == before : leader != to)
             {
                 throw new ProblemException(Problem.NotTakenOver, DescribeFailedTransfer(to, leader, leader == before));

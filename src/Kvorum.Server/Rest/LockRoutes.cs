@@ -53,13 +53,14 @@ internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
         var scan = create();
         do
         {
-            // Yield to the thread pool, so that the scan does not run on the thread that completed the catch-up, and
-            // other requests can run between steps.
+            // Yield to the thread pool before each part of the scan. This keeps the scan off the thread that completed
+            // CatchUpAsync, and lets other requests run in between.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             request.Cancel.ThrowIfCancellationRequested();
             using var view = request.OpenView();
 
-            // Check permissions after opening the view, so that they are at least as new as its rows.
+            // Check permissions after opening the read view, so that the permissions are at least as recent as the data
+            // in the view.
             await request.Caller.RecheckRuleAsync().ConfigureAwait(false);
             scan.Step(view, new TenantVisibility(request.Caller), NameScan<T>.StepRowsMax);
         }

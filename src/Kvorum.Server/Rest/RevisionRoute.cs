@@ -10,9 +10,9 @@ internal sealed class RevisionRoute(Func<LogMarks> currentMarks)
     public RestRoute[] Routes() => [new(Verbs.Read, "/v1/revision", Access.User, GetAsync)];
 
     /// <summary>
-    /// Whether the nearest mark (a record of when this node reached a revision) precedes the time and shows when its
-    /// revision was really written. A node has no such time for the state that it started with, or for entries that it
-    /// replayed or applied late.
+    /// Whether <c>nearest</c>, a record of when this node reached a revision, lies before <c>time</c> and shows when
+    /// that revision was really written. A node does not know the real write time of the state that it started with, or
+    /// of entries that it replayed or applied late.
     /// </summary>
     internal static bool IsDated(LogMark nearest, long time) =>
         nearest is { Index: > 0, FromMilliseconds: > 0 } && nearest.UntilMilliseconds <= time;

@@ -48,7 +48,8 @@ internal sealed class ShortFormRoutes(ServerContext context)
         await RespondAsync(http, key, await FindAsync(http, key).ConfigureAwait(false)).ConfigureAwait(false);
 
     /// <exception cref="ProblemException">
-    /// The key is missing and is named like a health probe. A misconfigured probe would treat the usual 200 as healthy.
+    /// The key does not exist, and has a name that health probes commonly request, such as "healthz". Other missing
+    /// keys get status 200, which a misconfigured probe would take as healthy.
     /// </exception>
     private static async Task<byte[]?> FindAsync(HttpContext http, string key)
     {
@@ -151,12 +152,15 @@ internal sealed class ShortFormRoutes(ServerContext context)
 
     private static ProblemException EmptyKeyOrValue() => new(Problem.EmptyKey, "empty key or value");
 
-    /// <summary>The leader's client URL; null if this node serves the request.</summary>
+    /// <summary>
+    /// Returns the leader's client URL if the request should be redirected there; null if this node should serve it.
+    /// </summary>
     /// <exception cref="NoLeaderException">This node knows no leader, or has just lost its leadership.</exception>
     private string? RedirectUrlFor(HttpRequest request)
     {
-        // Do not redirect with authentication on, because clients drop their credentials at another host. Nor does an
-        // embedded node redirect, because its clients may reach only the application's address.
+        // Do not redirect if authentication is enabled, because clients drop their credentials when redirected to
+        // another host. Do not redirect from an embedded node either, because its clients may be able to reach only the
+        // application's address.
         var status = context.Status;
         if (status.Role is NodeRole.Leader || context.Options.IsEmbedded || context.Gate.Auth.IsEnabled)
         {
@@ -170,7 +174,8 @@ internal sealed class ShortFormRoutes(ServerContext context)
 
     private static async Task RedirectAsync(HttpContext http, string key, string location)
     {
-        // Health probes treat a redirect as success, so first check that a key named like a probe exists.
+        // If the key has the name of a health endpoint, check that the key exists before redirecting. A health probe
+        // would treat a redirect as success.
         if (!HttpMethods.IsPost(http.Request.Method) && IsProbeName(key))
         {
             await FindAsync(http, key).ConfigureAwait(false);
@@ -199,7 +204,8 @@ internal sealed class ShortFormRoutes(ServerContext context)
             }
             else if (!KeyText.WriteValue(json, "value", value))
             {
-                // The value is binary, written through another API, so the response marks it as base64.
+                // The value is binary data that was stored through another API. Tell the client that it is
+                // base64-encoded.
                 json.WriteString("encoding"u8, "base64"u8);
             }
 

@@ -13,7 +13,10 @@ internal sealed class UpgradeRoutes(MemberDirectory directory)
         new(Verbs.Post, "/v1/upgrade/finalize", Access.Root, FinalizeAsync),
     ];
 
-    /// <returns>The oldest release that supports a cluster version; null if no earlier release supports it.</returns>
+    /// <returns>
+    /// The oldest Kvorum release that supports the given cluster version; null if no release before this one supports
+    /// it.
+    /// </returns>
     internal static string? OldestReleaseFor(int clusterVersion) => clusterVersion switch
     {
         <= ClusterVersion.Initial => "0.1",

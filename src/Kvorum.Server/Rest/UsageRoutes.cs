@@ -11,7 +11,10 @@ internal sealed class UsageRoutes(RequestGate gate)
     /// <summary>The maximum number of prefixes, and of users, in a response.</summary>
     public const int RowsMax = 1_000;
 
-    /// <summary>The maximum rows per step. Between steps the scan holds no view and no thread.</summary>
+    /// <summary>
+    /// The maximum number of rows that the scan reads at a time. Between these batches it releases its read view and
+    /// its thread.
+    /// </summary>
     private const int StepRowsMax = 4_096;
 
     private static readonly TimeSpan PageTimeMax = TimeSpan.FromMilliseconds(500);
@@ -99,20 +102,23 @@ internal sealed class UsageRoutes(RequestGate gate)
         }).ConfigureAwait(false);
     }
 
-    /// <summary>Runs the scan in steps until it is complete or the page's time limit is reached.</summary>
-    /// <returns>The caller's permissions as of the last step.</returns>
+    /// <summary>
+    /// Runs the scan in batches of rows until it is complete or the time limit for one page of results is reached.
+    /// </summary>
+    /// <returns>The caller's permissions as they were checked for the last batch.</returns>
     private async Task<TenantVisibility> RunAsync(UsageScan scan, ClientRequest request)
     {
         var began = gate.Budget.Time.GetTimestamp();
         while (true)
         {
-            // Yield to the thread pool, so that the scan does not run on the thread that completed the catch-up, and
-            // other requests can run between steps.
+            // Yield to the thread pool before each part of the scan. This keeps the scan off the thread that completed
+            // the wait for this node to catch up, and lets other requests run in between.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             request.Cancel.ThrowIfCancellationRequested();
             using var view = request.OpenView();
 
-            // Check permissions after opening the view, so that they are at least as new as its rows.
+            // Check permissions after opening the read view, so that the permissions are at least as recent as the data
+            // in the view.
             await request.Caller.RecheckRuleAsync().ConfigureAwait(false);
             var visibility = new TenantVisibility(request.Caller);
             scan.Step(view, visibility.Readable, StepRowsMax);

@@ -3,9 +3,9 @@ using System.Buffers;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Finds where the complete TLS records in a connection's input end, so that only those are passed to
-/// <see cref="System.Net.Security.SslStream"/>. That class holds a 32 KiB buffer while it has a partial record, so a
-/// partial record is left in the socket's buffers, which the memory budget counts.
+/// Finds where the complete TLS records in a connection's input end, so that only complete records are passed to
+/// <see cref="System.Net.Security.SslStream"/>. That class would hold a 32 KiB buffer for as long as it has a partial
+/// record. A partial record is therefore left in the socket's buffers, where the node's memory budget accounts for it.
 /// </summary>
 internal sealed class TlsRecords
 {
@@ -17,9 +17,10 @@ internal sealed class TlsRecords
     private long _completeBytes;
 
     /// <summary>
-    /// Returns how many leading bytes belong to complete records. Input that is not TLS counts in full.
+    /// Returns how many bytes at the start of the input belong to complete TLS records. If the input is not valid TLS,
+    /// all of it is counted as complete.
     /// </summary>
-    /// <param name="input">Everything that has been received and not yet taken.</param>
+    /// <param name="input">All bytes that have been received and not yet consumed.</param>
     public long CompleteBytesOf(in ReadOnlySequence<byte> input)
     {
         Span<byte> header = stackalloc byte[HeaderBytes];

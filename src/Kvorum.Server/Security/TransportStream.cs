@@ -5,9 +5,9 @@ namespace Kvorum.Server;
 
 /// <summary>Adapts a connection's pipe to a stream, for TLS or an in-process client.</summary>
 /// <param name="turns">
-/// Limits how many handshakes use the CPU at once; null if there is no handshake. Until <see cref="EndHandshake"/>,
-/// each read acquires it before returning data, and the next read releases it, so it is not held while waiting for
-/// input.
+/// A semaphore that limits how many TLS handshakes use the CPU at once; null if there is no handshake. Until
+/// <see cref="EndHandshake"/> is called, each read acquires the semaphore before it returns data, and the next read
+/// releases it. The semaphore is therefore not held while the stream waits for input.
 /// </param>
 internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : Stream
 {
@@ -35,7 +35,10 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Stops limiting reads. Called whether or not the handshake succeeded.</summary>
+    /// <summary>
+    /// Releases the handshake semaphore, and stops acquiring it for later reads. Called when the TLS handshake ends,
+    /// whether or not it succeeded.
+    /// </summary>
     public void EndHandshake()
     {
         _isInHandshake = false;
@@ -55,8 +58,8 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
             received.Slice(0, count).CopyTo(buffer.Span);
             Records?.Take(count);
 
-            // Never report fewer examined bytes than before. Otherwise the pipe could exceed its limit without pausing
-            // the socket.
+            // Never move the pipe's "examined" position backwards. Otherwise the pipe could exceed its size limit
+            // without pausing reads from the socket.
             _examinedBytes = (ready == 0 ? received.Length : Math.Max(count, _examinedBytes)) - count;
             transport.Input.AdvanceTo(received.GetPosition(count), received.GetPosition(count + _examinedBytes));
             if (read.IsCanceled)

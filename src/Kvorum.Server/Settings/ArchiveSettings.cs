@@ -31,7 +31,8 @@ internal interface IArchiveStore : IDisposable
 }
 
 /// <summary>
-/// Permission to delete was denied. Operators may withhold it to protect an archive from its own cluster.
+/// Thrown if permission to delete an archive file is denied. Operators may deliberately withhold that permission, so
+/// that the cluster cannot destroy its own archive.
 /// </summary>
 internal sealed class DeleteRefusedException(string message) : IOException(message);
 
@@ -45,14 +46,16 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
     public static readonly TimeSpan LogCutDelay = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The longest time between two archive files of a running cluster. Followers and other clusters rely on it to tell
-    /// that the archive is being written.
+    /// The maximum time between two files that a running cluster writes to its archive. Followers and other clusters
+    /// rely on this limit to detect whether the archive is still being written.
     /// </summary>
     public static readonly TimeSpan IntervalMax = TimeSpan.FromSeconds(5);
 
     public static readonly TimeSpan DefaultInterval = TimeSpan.FromMilliseconds(400);
 
-    /// <summary>The pause between two log files while there are writes.</summary>
+    /// <summary>
+    /// How long to wait between writing two log files to the archive, while the cluster is receiving writes.
+    /// </summary>
     public TimeSpan Interval { get; init; } = DefaultInterval;
 
     /// <returns>Null for a node without an archive.</returns>

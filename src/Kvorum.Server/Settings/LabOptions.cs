@@ -5,12 +5,15 @@ namespace Kvorum.Server;
 /// </summary>
 public sealed record LabOptions
 {
-    /// <summary>Accepts lab requests from other machines. Default: only local ones.</summary>
+    /// <summary>
+    /// Whether the <c>/lab</c> routes accept requests from other machines. By default they accept only local requests.
+    /// </summary>
     public bool IsOpenToRemote { get; init; }
 
     /// <summary>
-    /// Passes a request that the node cannot perform itself, such as a kill or restart, to its supervisor. It receives
-    /// one line as described in docs/http-api.md, and must not block. Default: null, for no supervisor.
+    /// A callback that asks the node's supervising process to do something that the node cannot do itself, such as
+    /// killing or restarting a node. The callback receives the request as one line of text (see docs/http-api.md), and
+    /// must not block. The default is null, which means that there is no supervisor.
     /// </summary>
     public Action<string>? AskOwner { get; init; }
 }

@@ -6,20 +6,23 @@ namespace Kvorum.Server;
 /// <summary>How a node starts, or why it refuses to, given its data directory and its settings.</summary>
 internal enum StartCase
 {
-    /// <summary>The directory holds no node, so the node becomes an initial member of the configured cluster.</summary>
+    /// <summary>
+    /// The directory contains no node data, so the node becomes an initial member of the configured cluster.
+    /// </summary>
     Bootstrap,
 
-    /// <summary>The directory holds no node, so the node asks the members in --join to add it.</summary>
+    /// <summary>The directory contains no node data, so the node asks the members listed in --join to add it.</summary>
     Join,
 
     /// <summary>
-    /// The directory holds no node, but an operator has already added the member. The node asks the other members for
-    /// its id.
+    /// The directory contains no node data, but an operator has already added the member to the cluster. The node asks
+    /// the other members for its id.
     /// </summary>
     JoinAsAdded,
 
     /// <summary>
-    /// The directory holds no node, so the node joins its cluster if that is running, and bootstraps otherwise.
+    /// The directory contains no node data. The node joins its cluster if the cluster is already running, and otherwise
+    /// bootstraps it.
     /// </summary>
     AutoJoin,
 
@@ -29,7 +32,7 @@ internal enum StartCase
     /// </summary>
     Restart,
 
-    /// <summary>The node's data becomes a new cluster of one.</summary>
+    /// <summary>The node starts a new single-member cluster with its existing data (--force-new-cluster).</summary>
     Force,
 
     /// <summary>
@@ -46,8 +49,8 @@ internal enum StartCase
 /// <summary>The facts about a data directory that decide its <see cref="StartCase"/>.</summary>
 /// <param name="Metadata">The content of member.json; null if that file is missing.</param>
 /// <param name="HasIdentity">
-/// Whether the identity file exists, which means that a node has opened the directory. Emptiness would be no test,
-/// because a new volume has files such as lost+found.
+/// Whether the identity file exists, which means that a node has opened the directory before. Checking for an empty
+/// directory would not work, because even a new volume has entries such as lost+found.
 /// </param>
 internal sealed record DirectoryState(MemberMetadata? Metadata, bool HasIdentity)
 {
@@ -60,12 +63,14 @@ internal sealed record DirectoryState(MemberMetadata? Metadata, bool HasIdentity
     /// </summary>
     public bool IsForceInterrupted { get; init; }
 
-    /// <summary>--force-new-cluster was applied, and has been set at every start since.</summary>
+    /// <summary>
+    /// Whether --force-new-cluster was applied at an earlier start, and the flag has been set at every start since.
+    /// </summary>
     public bool WasForced { get; init; }
 
     /// <summary>
-    /// The recorded reason why the node stopped after another cluster replaced its cluster; null if that has not
-    /// happened.
+    /// The message that the node saved when it stopped because a different cluster had replaced its own; null if that
+    /// has not happened.
     /// </summary>
     public string? Replaced { get; init; }
 
@@ -108,8 +113,8 @@ internal sealed record DirectoryState(MemberMetadata? Metadata, bool HasIdentity
     };
 
     /// <summary>
-    /// Whether member.json is a leftover, such as a copied file, with no node data beside it. Such a file must not
-    /// override the configured members.
+    /// Whether member.json is a stray file, for example a copied one, in a directory that has no node data. Such a file
+    /// must not override the configured members.
     /// </summary>
     private bool IsLeftover(MemberMetadata metadata, ServerOptions options) => !HasIdentity && !metadata.IsJoined
         && (options.JoinUrls.Count > 0

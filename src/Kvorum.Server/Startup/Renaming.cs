@@ -34,8 +34,8 @@ internal static class Renaming
                 + $"--name {metadata.Name}.");
         }
 
-        // member.json may still list a removed member with the new name. That member is renamed to its id, so that
-        // names stay unique.
+        // member.json may still list a removed member under the name that this node is taking. Give that member its
+        // hexadecimal id as its name, so that names stay unique.
         var members = metadata.Members.Select(member => member.Node == metadata.Node ? member.RenamedTo(options.Name)
             : member.Name == options.Name ? member.RenamedTo(member.Node.ToString("x16", null))
             : member);

@@ -45,7 +45,9 @@ internal sealed class EventList
 
     public bool IsReturn(int at) => _returnOf[_operationOf[at]] == at;
 
-    /// <summary>The event of an operation's return; 0 when its outcome is unknown.</summary>
+    /// <summary>
+    /// Returns the number of the event at which an operation returned; 0 if the operation's outcome is unknown.
+    /// </summary>
     public int ReturnOf(int bit) => _returnOf[bit];
 
     public void Lift(int bit)

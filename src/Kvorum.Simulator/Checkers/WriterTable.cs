@@ -1,6 +1,8 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Indexes the writer of each value, and each key's changes that have a known revision.</summary>
+/// <summary>
+/// Lookup tables for a history: which operation wrote each value, and which changes with a known revision each key has.
+/// </summary>
 internal sealed class WriterTable
 {
     /// <summary>Marks a value that several operations wrote, so that its writer cannot be identified.</summary>
@@ -43,7 +45,8 @@ internal sealed class WriterTable
     }
 
     /// <summary>
-    /// The index of the operation that produced this value, or <see cref="Several"/>; null if there is none.
+    /// Returns the index of the operation that wrote this value to the key, <see cref="Several"/> if more than one did,
+    /// or null if none did.
     /// </summary>
     public int? WriterOf(int key, int value)
     {
@@ -78,7 +81,7 @@ internal sealed class WriterTable
     /// <summary>Whether an operation with unknown outcome may have deleted the key.</summary>
     public bool MayVanish(int key) => _mayVanish[key];
 
-    /// <summary>Whether the response to a write or append reported this revision.</summary>
+    /// <summary>Whether any write or append in the history received a response with this revision.</summary>
     public bool IsClaimed(long revision) => _claimed.Contains(revision);
 
     /// <summary>

@@ -4,13 +4,15 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Checks lease expiry, measured in ticks of the leader that proposes it.
-/// L1: a lease expires at the latest one TTL, plus a margin, after the leader applied its last renewal. A leader change
-/// may add only the margin and not a new TTL, or repeated elections would keep the lease alive forever.
-/// L2: after an outage longer than its TTL, a lease gets time to be renewed.
-/// L3: a long stall in applying entries is treated as an outage. A lease that was alive when the stall began does not
-/// expire during it, unless an earlier outage has already extended the lease.
-/// L4: a renewal that is acknowledged before it is applied succeeds, with the acknowledged TTL.
+/// Checks four invariants of lease expiry. Time is measured in ticks of the leader that proposes the expiry.
+/// <para>L1: a lease expires no later than one TTL plus a margin after the leader applied its last renewal. A leader
+/// change may add the margin but must not restart the TTL, because repeated elections would then keep the lease alive
+/// forever.</para>
+/// <para>L2: after an outage longer than its TTL, a lease gets time to be renewed.</para>
+/// <para>L3: a long stall in applying entries is treated as an outage. A lease that was alive when the stall began does
+/// not expire during the stall, unless an earlier outage has already extended the lease.</para>
+/// <para>L4: if a renewal is acknowledged before it is applied, applying it must succeed with the acknowledged
+/// TTL.</para>
 /// </summary>
 internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
 {
@@ -24,7 +26,8 @@ internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
     private readonly HashSet<long> _checkpointed = [];
 
     /// <summary>
-    /// The TTL that a node acknowledged or applied for the renewal at each log index; 0 for a refusal.
+    /// Maps the log index of each lease renewal to the TTL that a node reported for it, when acknowledging or applying
+    /// it. The TTL is 0 if the renewal was refused.
     /// </summary>
     private readonly Dictionary<LogIndex, long> _renewals = [];
 
@@ -112,8 +115,9 @@ internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
     }
 
     /// <summary>
-    /// Records that a node is leader of a term. This cannot wait for its next tick, because a new leader may propose an
-    /// expiry that was held back from an earlier term before it ticks.
+    /// Records that a node has become leader of a term. This must be recorded immediately rather than at the node's
+    /// next tick, because before that tick the new leader may already propose a lease expiry that was delayed from an
+    /// earlier term.
     /// </summary>
     public void Led(int node, ulong term) => _nodes[node]?.Lead(term);
 
@@ -164,7 +168,10 @@ internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
         return grant.Id;
     }
 
-    /// <summary>Tracks the renewals and outages that one process has seen, in its own ticks.</summary>
+    /// <summary>
+    /// Tracks the lease renewals and outages that one node process has seen. Times are measured in that process's
+    /// ticks.
+    /// </summary>
     private sealed class NodeTime
     {
         private readonly Dictionary<long, (long Tick, LogIndex Index)> _lastRenewals = [];
@@ -176,17 +183,21 @@ internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
         public ulong Term { get; private set; }
 
         /// <summary>
-        /// The tick that ended the last gap: a pause or leaderless period, which the node may treat as an outage.
+        /// The tick at which the most recent interruption of service ended. An interruption is a process pause or a
+        /// period without a leader, and the node may treat it as an outage.
         /// </summary>
         public long? GapEnd { get; private set; }
 
-        /// <summary>Until this virtual time, every tick counts as the end of a possible outage.</summary>
+        /// <summary>
+        /// The virtual time at which an injected fault that may cause an outage ends. Until then, the checker assumes
+        /// at every tick that an outage may just have ended.
+        /// </summary>
         public long GapUntil { get; set; }
 
         /// <summary>
-        /// The last gap in service. <c>Ticks</c> is its length, <c>End</c> and <c>EndTime</c> are its end as a tick and
-        /// as virtual time, and <c>GapEndBefore</c> is the tick of the previous gap's end or of the last snapshot
-        /// restore, whichever is later.
+        /// The most recent interruption of service. <c>Ticks</c> is its length. <c>End</c> is the tick at which it
+        /// ended, and <c>EndTime</c> is the same moment in virtual time. <c>GapEndBefore</c> is the tick at which the
+        /// previous interruption ended or a snapshot was last restored, whichever is later.
         /// </summary>
         public (long Ticks, long End, long EndTime, long GapEndBefore) Outage { get; private set; }
 
@@ -252,7 +263,10 @@ internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
         public long RenewalTickOf(long lease) =>
             _lastRenewals.TryGetValue(lease, out var heard) ? heard.Tick : _restoredAt;
 
-        /// <summary>Whether no outage has ended since the node applied the renewal that the expiry refers to.</summary>
+        /// <summary>
+        /// Whether the lease cannot have been extended by an outage. That is the case if no outage has ended since this
+        /// node applied the renewal that the expiry command refers to.
+        /// </summary>
         public bool IsUnextended(LeaseExpire expire) => _lastRenewals.TryGetValue(expire.Id, out var heard)
             && heard.Index.Value == expire.RenewedAt && heard.Tick > GapEnd.GetValueOrDefault();
 

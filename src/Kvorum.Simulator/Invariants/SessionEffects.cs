@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// K3: a command that carries a client session id and sequence number takes effect at most once, and its duplicates get
-/// the same response or are refused. When the log expires a session, this class forgets it too, so that the client can
-/// open it again.
+/// Checks invariant K3: a command that carries a client session id and sequence number takes effect at most once, and
+/// its duplicates get the same response or are refused. When a log entry expires a session, this class forgets the
+/// session too, so that the client can open it again.
 /// </summary>
 internal sealed class SessionEffects
 {
@@ -14,7 +14,10 @@ internal sealed class SessionEffects
     private readonly Dictionary<(UInt128, ulong), (LogIndex Index, CommandStatus Status, long Revision, long Count)>
         _responses = [];
 
-    /// <returns>Whether the result is a repeated response or a session error.</returns>
+    /// <returns>
+    /// True if the command had no new effect: it was a retry that got the earlier response again, or it failed with a
+    /// session error.
+    /// </returns>
     public bool Applied(LogIndex index, Command command, in CommandResult result, out string? problem)
     {
         problem = null;
@@ -82,7 +85,8 @@ internal sealed class SessionEffects
         {
             _lastUsed.Remove(client);
 
-            // Sequence numbers have no gaps, so the first missing one is the end.
+            // Remove all of the client's responses. Its sequence numbers are consecutive, so stop at the first missing
+            // one.
             for (var sequence = 1UL; _responses.ContainsKey((client, sequence)); sequence++)
             {
                 _responses.Remove((client, sequence));

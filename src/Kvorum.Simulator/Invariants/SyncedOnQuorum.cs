@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// R6: a committed entry is synced on a majority of the voters, and of both voter sets during joint consensus (thesis
-/// §4.3).
+/// Checks invariant R6: a committed entry has been synced to disk on a majority of the voters. During joint consensus,
+/// that must hold for both sets of voters (thesis §4.3).
 /// </summary>
 internal static class SyncedOnQuorum
 {

@@ -4,7 +4,10 @@ using Kvorum.Kv;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Converts planned operations to node commands and queries, and responses to observations.</summary>
+/// <summary>
+/// Converts the operations in a simulation plan to commands and queries for a node, and converts the node's responses
+/// to the results that the history records.
+/// </summary>
 internal static class ClientCommands
 {
     /// <summary>Whether the operation is a single read of a key or lease, which needs no log entry.</summary>
@@ -15,7 +18,9 @@ internal static class ClientCommands
     public static bool IsAlone(StepKind kind) => kind is StepKind.Grant or StepKind.KeepAlive or StepKind.Revoke
         or StepKind.TimeToLive or StepKind.Compact;
 
-    /// <summary>Whether the operation has an effect that a duplicate in the log would repeat.</summary>
+    /// <summary>
+    /// Whether the operation is a write, in the sense that it would take effect twice if it appeared in the log twice.
+    /// </summary>
     /// <remarks>
     /// A lease renewal without a session, which is how real clients send it, is safe to repeat and so is not treated as
     /// a write.
@@ -114,12 +119,15 @@ internal static class ClientCommands
         };
     }
 
-    /// <summary>Returns the steps with the observation from a query's response.</summary>
+    /// <summary>
+    /// Returns a copy of a read operation's only step, with <c>Seen</c> set to what the query returned for its key.
+    /// </summary>
     public static IReadOnlyList<Step> Seen(IReadOnlyList<Step> steps, RangeResult result) =>
         [steps[0] with { Seen = Observed(result, steps[0].Key) }];
 
     /// <summary>
-    /// Returns the steps with the observations from a command's response, or unchanged if a comparison failed.
+    /// Returns a copy of the steps with the results from a command's response filled in. If a transaction's comparison
+    /// failed, it returns the steps unchanged.
     /// </summary>
     public static IReadOnlyList<Step> Seen(IReadOnlyList<Step> steps, in CommandResult result, out bool hasSucceeded)
     {
@@ -139,8 +147,8 @@ internal static class ClientCommands
         var next = 0;
         for (var i = 0; i < seen.Length; i++)
         {
-            // If a bug has split the transaction, the response has too few results. The remaining steps then get no
-            // observation.
+            // If an injected or real bug has split the transaction, the response has fewer results than there are
+            // steps. Leave the remaining steps without a result.
             if (steps[i].Kind is StepKind.CompareValue || next == txn.Results.Count)
             {
                 seen[i] = steps[i];

@@ -53,7 +53,10 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
         }
     }
 
-    /// <summary>Whether the fault can drop the log's tail undetectably, leaving a valid shorter log.</summary>
+    /// <summary>
+    /// Whether this kind of fault can remove the end of the log without the node noticing, because what remains is a
+    /// valid, shorter log.
+    /// </summary>
     public static bool IsTailLostUnseen(FaultKind kind) =>
         kind is FaultKind.MisdirectedWrite or FaultKind.LostWrite or FaultKind.OldBackup or FaultKind.TornTail;
 

@@ -30,7 +30,9 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
     /// </summary>
     public IReadOnlyList<Operation> Ends => _ends;
 
-    /// <summary>The rate of the run's fastest clock, where 1,000,000 is the rate of virtual time.</summary>
+    /// <summary>
+    /// The speed of the fastest node clock in this run, in millionths. A clock without drift has the value 1,000,000.
+    /// </summary>
     private long FastestClock { get; } = Second + Math.Max(
         Math.Abs(plan.Settings.ClockDriftPerMillion),
         plan.Faults.Where(fault => fault.Kind is FaultKind.ClockDrift).Select(fault => fault.Amount)
@@ -85,7 +87,10 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
         return problem;
     }
 
-    /// <summary>The lease created by the put with a TTL at this revision; 0 for none.</summary>
+    /// <summary>
+    /// Returns the id of the lease that was created implicitly by a put with a TTL at the given revision; 0 if there is
+    /// none.
+    /// </summary>
     public long OwnLeaseAt(long revision) => _ownLeaseAt.GetValueOrDefault(revision);
 
     /// <summary>Records and checks an acknowledged grant or renewal.</summary>
@@ -132,7 +137,7 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
             LongestLife = Math.Max(LongestLife, grant.TtlSeconds * Second);
         }
 
-        return null; // If the id is already known, the command is a duplicate of the grant and is ignored.
+        return null; // Never a violation: a grant with a known id is a duplicate, and is ignored.
     }
 
     private (string, string)? BeginOwn(Put put, in WrittenValue written, long now)
@@ -153,8 +158,8 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
     {
         if (!_leases.TryGetValue(id, out var lease) || lease.EndedAt > 0)
         {
-            // The lease is already gone, so this is usually a duplicate of the command that removed it. No deletes are
-            // recorded for it, so any key that it did delete would look like another client's change.
+            // The lease has already ended, so this command is usually a duplicate of the one that ended it. No deletes
+            // are recorded for this command. If it did delete a key, that would look like another client's change.
             return lease is { IsLeft: true } ? ("K4", $"{lease} outlived the key that it was made for.") : null;
         }
 
@@ -197,10 +202,10 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
     }
 
     /// <summary>
-    /// Returns a bound on how much earlier than its TTL a lease may expire because of clock jumps. A node normally
-    /// ignores a jump of its monotonic clock. After repeated pauses, however, it takes the jump for another pause and
-    /// counts part of it as elapsed time, never more than twice the longest earlier pause. See
-    /// <see cref="Node.TickClock.Elapsed"/>.
+    /// Returns an upper bound on how much earlier than its TTL a lease may expire because of clock jumps. A node
+    /// normally ignores a jump of its monotonic clock. After repeated pauses, however, the node mistakes the jump for
+    /// another pause, and counts part of the jump as elapsed time. That part is at most twice the longest earlier
+    /// pause. See <see cref="Node.TickClock.Elapsed"/>.
     /// </summary>
     private long JumpsInStarvation(Lease lease)
     {
@@ -228,7 +233,9 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
 
         public long GrantedAt => grantedAt;
 
-        /// <summary>When a client began to send the last renewal that was acknowledged; 0 for none.</summary>
+        /// <summary>
+        /// The time at which a client started sending the most recent acknowledged renewal; 0 if there is none.
+        /// </summary>
         public long RenewedAt
         {
             get => _renewedAt;
@@ -248,7 +255,7 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
         /// <summary>When the lease ended; 0 while it is alive.</summary>
         public long EndedAt { get; set; }
 
-        /// <summary>Whether a put with a TTL created the lease for its key.</summary>
+        /// <summary>Whether the lease was created implicitly for one key, by a put with a TTL.</summary>
         public bool IsOwn { get; set; }
 
         /// <summary>Whether the lease ended because the key it was created for was overwritten or deleted.</summary>

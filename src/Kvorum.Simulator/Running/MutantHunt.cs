@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>The result of searching for a seed that exposes a seeded bug.</summary>
+/// <summary>The result of searching for a random seed whose simulation exposes a deliberately injected bug.</summary>
 /// <param name="Mutant">The bug's number; 0 for production code.</param>
 /// <param name="Seeds">
 /// The number of seeds up to and including the first failing one, or of all seeds run if none failed.
@@ -10,13 +10,19 @@ namespace Kvorum.Simulator;
 public sealed record MutantVerdict(int Mutant, int Seeds, ulong? Seed, Violation? Violation);
 
 /// <summary>
-/// Searches for a seed that exposes a seeded bug, using the same plans and checks as for production code. The active
-/// bug is a process-wide setting, so a process tests one at a time.
+/// Searches for a random seed whose simulation exposes a deliberately injected bug. It uses the same plans and checks
+/// as for production code. The active bug is a process-wide setting, so a process can test only one bug at a time.
 /// </summary>
 public static class MutantHunt
 {
-    /// <summary>Runs seeds in order from <paramref name="first"/> until one fails or the budget is spent.</summary>
-    /// <param name="mutant">The number of the bug that the caller has activated. It is only recorded.</param>
+    /// <summary>
+    /// Runs simulations with consecutive seeds, starting at <paramref name="first"/>, until one fails or <c>budget</c>
+    /// seeds have run.
+    /// </summary>
+    /// <param name="mutant">
+    /// The number of the injected bug that the caller has activated. This method only reports the number, and does not
+    /// activate the bug.
+    /// </param>
     /// <param name="threads">The number of seeds to run in parallel. The result does not depend on it.</param>
     /// <param name="cancel">Stops the search, which then returns its result so far.</param>
     public static MutantVerdict Hunt(int mutant, ulong first, int budget, int threads, CancellationToken cancel)

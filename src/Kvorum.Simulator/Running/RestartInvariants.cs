@@ -3,7 +3,10 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>K6: a restarted node never serves an older state than it had before, and eventually serves again.</summary>
+/// <summary>
+/// Checks invariant K6: a restarted node never serves an older state than it had before, and eventually serves requests
+/// again.
+/// </summary>
 internal sealed class RestartInvariants(SimRoster roster, CoverageCounters coverage) : WorldObserver
 {
     private readonly LogIndex[] _applied = new LogIndex[SimSettings.NodeSlotsMax + 1];
@@ -21,14 +24,18 @@ internal sealed class RestartInvariants(SimRoster roster, CoverageCounters cover
         var loss = Nodes[node - 1].UndetectedLoss;
         var hasLostData = raft.LastEntry.Term == Term.Zero || loss is not null;
 
-        // Keep the exemption after a lost or misdirected write, whose effect may appear at any later start.
+        // After a lost or misdirected write, leave UndetectedLoss set, so that the node is also exempt from this check
+        // at later starts. The effect of such a write may appear at any of them.
         Nodes[node - 1].UndetectedLoss = loss is FaultKind.LostWrite or FaultKind.MisdirectedWrite ? loss : null;
         _applied[node] = hasLostData ? LogIndex.Zero : _applied[node];
         _mustReach[node] = _applied[node];
         coverage.ReachIf(recovered.Committed > recovered.Applied, "restart.commit.known");
     }
 
-    /// <summary>Exempts a node whose disk is wiped or corrupted by a fault beyond the cluster's tolerance.</summary>
+    /// <summary>
+    /// Forgets how far a node had applied, so that the check does not hold it to that. Called when a fault that the
+    /// cluster is not expected to tolerate wipes or corrupts the node's disk.
+    /// </summary>
     public override void Lost(int node, Fault fault)
     {
         _applied[node] = LogIndex.Zero;

@@ -4,8 +4,8 @@ using System.Buffers.Binary;
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Writes or reads a snapshot's body as compressed blocks (body format 2). They lie inside the file's chunks, so a
-/// transfer sends, resumes and verifies the file without decompressing it.
+/// Writes or reads a snapshot's body as compressed blocks (body format 2). The compressed data is stored inside the
+/// file's checksummed chunks, so a snapshot transfer can send, resume and verify the file without decompressing it.
 /// </summary>
 internal sealed class CompressedBody : IDisposable
 {

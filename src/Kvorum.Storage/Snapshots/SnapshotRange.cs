@@ -101,7 +101,8 @@ internal static class SnapshotRange
     {
         if (position == 0)
         {
-            return frame.SequenceEqual(header.AsSpan(0, headerBytes)); // Compare with the verified header.
+            // The first frame is the file's header. Compare it with 'header', which has already been verified.
+            return frame.SequenceEqual(header.AsSpan(0, headerBytes));
         }
 
         var frames = (position - headerBytes + FrameBytes - 1) / FrameBytes;

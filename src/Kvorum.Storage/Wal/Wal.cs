@@ -31,7 +31,10 @@ public sealed partial class Wal : IDisposable
     private readonly SortedList<uint, IReadOnlyList<LogEntry>> _recovered;
     private readonly List<WalSegment> _segments;
 
-    /// <summary>The groups whose records in the current batch are not yet followed by their term and vote.</summary>
+    /// <summary>
+    /// The Raft groups that have added records to the current batch and still need a hard state record (term and vote)
+    /// after them.
+    /// </summary>
     private readonly List<GroupId> _needsHardState = [];
     private long _segmentBytes;
     private ulong _deletable;
@@ -216,7 +219,7 @@ public sealed partial class Wal : IDisposable
         var state = GroupOf(group);
         if (kept.Index <= state.LogStart.Index)
         {
-            Sync(); // Finish any earlier truncation that found the disk full.
+            Sync(); // Finish an earlier truncation that could not complete because the disk was full.
             return;
         }
 
@@ -225,16 +228,17 @@ public sealed partial class Wal : IDisposable
             throw new ArgumentException($"Group {group}: the log ends at {state.End}, before {kept}.", nameof(kept));
         }
 
-        Sync(); // Sync first: the index decides which segments are still needed, and it lists only durable records.
+        Sync(); // Sync first, because _index decides which segments are still needed, and it lists only synced records.
         state.LogStart = kept;
         _index.Truncate(group, kept.Index);
         var lowest = _segments[0].Sequence;
         var needed = _index.LowestSegment(otherwise: _segments[^1].Sequence);
         if (needed > lowest)
         {
-            // Write a checkpoint for every group, since its state may exist only in the old segments. Only the last
-            // checkpoint, below, names the new first segment. If a crash tears this write, recovery keeps a prefix of
-            // it, so the old segments remain part of the log unless every checkpoint is durable.
+            // Write a checkpoint record for every Raft group, because a group's state may exist only in the old
+            // segments. Only the last checkpoint, below, records the new first segment. If a crash tears this write,
+            // recovery keeps only a prefix of the records. The old segments therefore remain part of the log unless
+            // every checkpoint is durable.
             foreach (var (other, otherState) in _groups)
             {
                 AppendCheckpoint(new GroupId(other), otherState, lowest);
@@ -304,7 +308,8 @@ public sealed partial class Wal : IDisposable
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // A full disk is harmless here. Without the final record, the next startup recovers as after a crash.
+            // A full disk is harmless here. Without the record that marks a clean close, the next startup recovers as
+            // it would after a crash.
         }
         finally
         {
@@ -317,8 +322,9 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Writes and syncs the batch. Any step may find the disk full, since a copy-on-write file system needs space even
-    /// to overwrite zeros. A retry resumes in the newest segment, and writes the same bytes to the same offsets.
+    /// Writes and syncs the batch. Any of its writes may fail with a full disk, because a copy-on-write file system
+    /// needs space even to overwrite preallocated zeros. A retry resumes in the newest segment, and writes the same
+    /// bytes to the same offsets.
     /// </summary>
     private void WriteBatch()
     {
@@ -401,8 +407,9 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Ends the batch with the current term and vote, even if they are unchanged. If an earlier record becomes corrupt,
-    /// this copy lets a repair be sure that no vote was lost with it (docs/formats.md, "Mending").
+    /// Ends the batch with a record of the current term and vote, even if they are unchanged. If an earlier record
+    /// later becomes corrupt, the repair can tell from this copy that the corrupt record held no vote that is otherwise
+    /// unknown (docs/formats.md, "Mending").
     /// </summary>
     private void RepeatHardStates()
     {
@@ -441,8 +448,9 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Creates the next segment, and only then ends the full one with a seal record. A seal therefore proves that a
-    /// successor exists, which lets recovery detect a missing newest segment.
+    /// Creates the next segment, and only then writes the seal record that marks the end of the full segment. A seal
+    /// record therefore proves that a next segment was created, which lets recovery detect that the newest segment is
+    /// missing.
     /// </summary>
     private void Roll(in WalSegmentHeader header)
     {
@@ -538,9 +546,10 @@ public sealed class WalCorruptException : IOException
     public long Offset { get; }
 }
 
-/// <summary>One group's state, as recovered when the log was opened.</summary>
-/// <param name="LogStart">The entry just before the first one kept.</param>
+/// <summary>The persistent state of one Raft group, as recovered when the log was opened.</summary>
+/// <param name="LogStart">The entry just before the first entry in the log.</param>
 /// <param name="Entries">
-/// The verified entries. They are read from disk on demand, by one thread, and are valid until the log is truncated.
+/// The verified entries. The list reads them from disk on demand. It may be used by only one thread, and is valid until
+/// the log is truncated.
 /// </param>
 public sealed record RecoveredLog(HardState HardState, EntryId LogStart, IReadOnlyList<LogEntry> Entries);

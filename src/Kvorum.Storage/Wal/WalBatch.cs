@@ -173,7 +173,7 @@ internal sealed class WalPart(ulong sequence, long segmentBytes, long fileOffset
 
     public int Length { get; set; }
 
-    /// <summary>Checksum of the last record before the part.</summary>
+    /// <summary>The checksum of the last record that precedes this part of the batch.</summary>
     public uint StartChain { get; } = chain;
 
     /// <summary>Checksum of the last record so far.</summary>
@@ -187,6 +187,6 @@ internal sealed class WalPart(ulong sequence, long segmentBytes, long fileOffset
     public long FreeBytes => SegmentBytes - End - WalRecordHeader.Bytes;
 }
 
-/// <summary>A record of the batch that requires an update of the index.</summary>
+/// <summary>Describes a record in the batch for which the WAL's in-memory index must be updated.</summary>
 internal readonly record struct WalChange(
     GroupId Group, WalRecordType Type, LogIndex First, int Count, WalPart Part, uint Offset, int PaddedLength);

@@ -20,8 +20,8 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
     private static readonly byte[] Zeros = new byte[ZeroBytesPerWrite]; // Never modified.
 
     /// <summary>
-    /// How many bytes of zeros are written between syncs, so that the log's own syncs never wait for an entire segment
-    /// to be flushed.
+    /// How many bytes of zeros are written to a new segment file between syncs. Syncing in parts means that a sync of
+    /// the log never has to wait for an entire segment of zeros to be flushed.
     /// </summary>
     private const int ZeroBytesPerSync = 8 * 1024 * 1024;
 
@@ -226,7 +226,8 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
                 return false;
             }
 
-            // Rename the spare at once, since the next spare may need its name before this one has become a segment.
+            // Rename the preallocated spare file immediately to free SpareName. The next spare may be created under
+            // that name before this file has become a segment.
             disk.Rename(PathOf(SpareName), PathOf(name));
             _hasSpare = false;
             return size == _spareBytes;
@@ -303,7 +304,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         }
         catch (IOException e) when (DiskErrors.IsUnreadable(e))
         {
-            return false; // A spare holds no data, so a read error must not prevent startup.
+            return false; // The preallocated spare segment holds no data, so a read error need not prevent startup.
         }
         finally
         {

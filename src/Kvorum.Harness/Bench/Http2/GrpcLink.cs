@@ -6,8 +6,9 @@ namespace Kvorum.Harness.Bench.Http2;
 
 /// <summary>A load generator's single-threaded, unencrypted connection to a gRPC server.</summary>
 /// <remarks>
-/// This minimal HTTP/2 client (RFC 9113) makes one socket write per read and allocates nothing per call. The generator
-/// shares CPUs with the servers, and a general-purpose client would use more CPU than they do.
+/// This is a minimal HTTP/2 client (RFC 9113) that makes only one socket write for each socket read, and allocates
+/// nothing per call. The load generator shares CPUs with the servers, and a general-purpose client would use more CPU
+/// than the servers do.
 /// </remarks>
 internal abstract class GrpcLink : IDisposable
 {
@@ -133,8 +134,8 @@ internal abstract class GrpcLink : IDisposable
     protected abstract void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message);
 
     /// <summary>
-    /// Handles the end of a call. Its error, if any, is in <paramref name="reset"/> or else in
-    /// <see cref="GrpcStream.Failure"/>.
+    /// Handles the end of a call. If the call failed, the error is in <paramref name="reset"/>, or in
+    /// <see cref="GrpcStream.Failure"/> if <paramref name="reset"/> is null.
     /// </summary>
     protected abstract void OnEnd(GrpcStream stream, string? reset);
 

@@ -17,13 +17,16 @@ internal sealed class HeaderWriter(string authority, string? token)
 
     private readonly List<(string Name, string Value)> _sent = [];
 
-    /// <summary>Returns the header block for the next request. Every returned block must be sent, in order.</summary>
+    /// <summary>
+    /// Returns the HPACK header block for the next request. Every returned block must be sent, in order, because blocks
+    /// update the connection's dynamic table.
+    /// </summary>
     public ReadOnlySpan<byte> Next(GrpcPath method)
     {
         if (method.BuiltAtCount != _sent.Count)
         {
-            // Store the count before building. If building adds fields to the table, the counts then differ, and the
-            // next request rebuilds the block with indexes for those fields.
+            // Record the size of the HPACK table before building the block. If Build adds fields to the table, the size
+            // will differ at the next request, which then rebuilds the block with indexes for those fields.
             method.BuiltAtCount = _sent.Count;
             method.Block = Build(method.Path);
         }

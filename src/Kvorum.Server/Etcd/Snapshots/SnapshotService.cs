@@ -17,7 +17,7 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
     /// <summary>The maximum number of concurrent snapshots. Each keeps a copy of all rows on disk.</summary>
     public const int SnapshotsMax = 2;
 
-    /// <summary>The disk space that a snapshot must leave free, in log segments.</summary>
+    /// <summary>The disk space that a snapshot must leave free, as a multiple of the WAL segment size.</summary>
     private const int ReservedSegments = 2;
 
     /// <summary>The call fails if the client reads nothing for this long.</summary>
@@ -25,7 +25,10 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
 
     private int _open;
 
-    /// <summary>The memory for one snapshot: a batch of rows, and as much again for sorting it.</summary>
+    /// <summary>
+    /// Returns the memory needed to produce one snapshot. That is twice the size of a batch of rows, because sorting
+    /// the batch needs the same amount again.
+    /// </summary>
     public static int MemoryBytesOf(ServerContext context) =>
         2 * (int)Math.Min(context.Budget.BytesMax / 16, RowSorter.BatchBytes);
 
@@ -48,8 +51,9 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
                     $"kvorum: {SnapshotsMax} snapshots of this node are in progress; retry later or use another node");
             }
 
-            // Reserve the memory even beyond the budget, so that a backup is never refused for lack of it. Only a few
-            // run at a time, and their buffers are sized to the budget.
+            // Reserve the memory even if that exceeds the budget, so that a backup is never refused for lack of memory.
+            // This is safe because only a few snapshots run at a time, and their buffers are sized in proportion to the
+            // budget.
             call.Memory.Overdraw(MemoryBytesOf(node.Context));
             call.Memory.MustRespond = true;
             using var file = await TakeAsync(node.Context, () => CaptureAsync(call), logger, call.Cancel)
@@ -82,8 +86,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             var expansionBytesMax = SnapshotFile.ExpansionBytesFor(context.Status);
             var capture = await captureAsync().ConfigureAwait(false);
 
-            // SnapshotFile.Create blocks on the disk for seconds, so it gets its own thread. It must start even after
-            // cancellation, because it disposes the capture.
+            // SnapshotFile.Create blocks on the disk for seconds, so run it on a dedicated thread. Start it even after
+            // cancellation, because it is responsible for disposing 'capture'.
             var file = await Task.Factory.StartNew(
                 () => SnapshotFile.Create(capture, members, scratch, cancel, batchBytes, expansionBytesMax),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
@@ -102,8 +106,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
     }
 
     /// <summary>
-    /// Captures the state. If that needs a leader and there is none, adds advice for the operator to etcd's "no leader"
-    /// error.
+    /// Captures the node's state for the snapshot. If that fails because there is no leader, it throws etcd's "no
+    /// leader" error with advice for the operator appended.
     /// </summary>
     private static async Task<NodeCapture> CaptureAsync(GrpcCall call)
     {
