@@ -2,7 +2,10 @@ using Aspire.Hosting.ApplicationModel;
 
 namespace Kvorum.Aspire.Hosting;
 
-/// <summary>Derives the cluster's state and dashboard link from its nodes, since it has no process itself.</summary>
+/// <summary>
+/// Derives the state and dashboard link of the Aspire cluster resource from its nodes, because the cluster resource has
+/// no process of its own.
+/// </summary>
 internal static class ClusterState
 {
     /// <summary>Updates the cluster's state whenever a node's state changes, until the AppHost stops.</summary>

@@ -46,7 +46,8 @@ internal static class UsageErrors
             _ => null,
         };
         if (symbol is not null && error.SymbolResult?.Tokens is [.., var token]
-            // The parser's message has an indented list only if the value is not among the allowed ones.
+            // Detect a value that is not among the allowed choices. Only the parser's message for that error contains
+            // an indented list.
             && error.Message.Contains("\n\t", StringComparison.Ordinal))
         {
             var choices = symbol.GetCompletions(CompletionContext.Empty).Select(item => item.Label).ToArray();

@@ -19,9 +19,10 @@ public static class KvorumCollections
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// Registers a dictionary whose local copy follows every change. The first injection blocks while the dictionary
-    /// loads. During the host's startup, it waits out an outage. After startup, it throws
-    /// <see cref="KvorumUnavailableException"/> instead, and the next injection tries again.
+    /// Registers a dictionary that keeps an up-to-date local copy of its contents. The first injection blocks until the
+    /// dictionary has loaded. If the cluster is unavailable while the host is starting, the injection waits for it.
+    /// After startup, the injection throws <see cref="KvorumUnavailableException"/> instead, and the next injection
+    /// tries again.
     /// </summary>
     public static IServiceCollection AddKvorumDictionary<T>(
         this IServiceCollection services, string name, IValueSerializer<T> serializer)
@@ -43,7 +44,9 @@ public static class KvorumCollections
     /// attempt.
     /// </summary>
     /// <param name="attemptsMax">See <see cref="DistributedQueue{T}.AttemptsMax"/>.</param>
-    /// <param name="ttl">How long a failed consumer keeps a taken item. Default 10 s.</param>
+    /// <param name="ttl">
+    /// How long an item stays reserved after its consumer crashes or loses its connection. Default 10 s.
+    /// </param>
     public static IServiceCollection AddKvorumQueue<T>(
         this IServiceCollection services, string name, IValueSerializer<T> serializer, int? attemptsMax = null,
         TimeSpan? ttl = null)

@@ -2,7 +2,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
 
-/// <content>Reads that a migration makes on its source cluster.</content>
+/// <content>Read operations used on the source cluster when its data is migrated to another cluster.</content>
 public sealed partial class KvorumClient
 {
     /// <summary>The cluster's id and its newest revision, confirmed by a quorum.</summary>
@@ -14,7 +14,10 @@ public sealed partial class KvorumClient
         return (response.Header.ClusterId, response.Header.Revision);
     }
 
-    /// <summary>Reads a lease's granted TTL in seconds, even if it is overdue; 0 if the lease does not exist.</summary>
+    /// <summary>
+    /// Reads the TTL, in seconds, with which a lease was granted. This works even if the TTL has run out but the lease
+    /// has not been revoked yet. Returns 0 if the lease does not exist.
+    /// </summary>
     internal async Task<long> ReadGrantedSecondsAsync(long id, CancellationToken cancel) =>
         (await _invoker.ReadAsync(
             EtcdMethods.LeaseTimeToLive, new V3.LeaseTimeToLiveRequest { ID = id }, timeout: null, cancel)

@@ -10,13 +10,13 @@ public sealed partial class KvorumNode
     public LogMarks Marks { get; } = new();
 
     /// <summary>
-    /// Passes encoded log entries to a sink, one per call, reading the disk on the caller's thread. Request only
-    /// entries that are applied and whose term is no later than the last term in which this node was leader. For later
-    /// terms, the disk may still hold entries that another leader has overwritten.
+    /// Reads log entries from disk on the caller's thread, and passes each encoded entry to <paramref name="sink"/>.
+    /// The caller may request only entries that are applied, and whose term is at most the last term in which this node
+    /// was leader. For later terms, the disk may still hold stale entries that another leader has replaced.
     /// </summary>
     /// <returns>
-    /// The index of the last entry passed. It is below <paramref name="last"/> if the next entry was compacted or is
-    /// not on disk yet.
+    /// The index of the last entry passed to the sink. It is less than <paramref name="last"/> if the next entry has
+    /// been compacted away or is not on disk yet.
     /// </returns>
     /// <exception cref="IOException">The log is damaged.</exception>
     public ulong ReadLog(ulong after, ulong last, ByteSink sink)

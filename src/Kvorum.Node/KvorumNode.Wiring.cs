@@ -5,7 +5,8 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node;
 
-// How a node is assembled, in start order: recovery, queues and workers, log repair if needed, the replica.
+// This file constructs a node's components in the order in which they start: recovery, the queues and workers, log
+// repair if it is needed, and finally the Raft replica.
 public sealed partial class KvorumNode
 {
     /// <summary>
@@ -22,7 +23,7 @@ public sealed partial class KvorumNode
         RandomNumberGenerator.Fill(random);
         var seed = BitConverter.ToUInt64(random);
         var incarnation = BitConverter.ToUInt64(random[8..]) | 1;
-#pragma warning disable RS0030 // Only real processes use this overload; the simulator uses the other.
+#pragma warning disable RS0030 // Only real processes call this overload of Open, never the simulator.
         options = options with { OwnerNote = $"pid {Environment.ProcessId}" };
 #pragma warning restore RS0030
         IDisk disk = options.Lab is { } lab ? new LabDisk(new FileDisk(), lab) : new FileDisk();
@@ -105,8 +106,8 @@ public sealed partial class KvorumNode
             DeadlineTick, ConfirmAsync, AskApplierAsync, SubmitAsync);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
-        // A worker runs its callback (a "turn") whenever it is woken. Guarded makes any exception in a turn stop the
-        // whole node, not just that turn.
+        // Each worker runs its callback whenever it is woken. Guarded wraps the callback so that any exception from it
+        // stops the whole node.
         _replicaWorker = executor.Attach($"{options.Name} replica", Guarded(ReplicaTurn), options.TickInterval);
         _writerWorker = executor.Attach($"{options.Name} log", Guarded(() => _running?.Log.Writer.Turn()));
         _applierWorker = executor.Attach($"{options.Name} apply", Guarded(ApplierTurn));
@@ -173,7 +174,7 @@ public sealed partial class KvorumNode
         }
 
         _checkpoints.Begin(now, raft.LastEntry.Index.Value);
-        FollowLeases(); // Restart the leases' TTLs: no renewal could be applied here during a log repair.
+        FollowLeases(); // Restart all lease TTLs: this node applied no renewals during any log repair.
         var compactor = new LogCompactor(
             _options.SnapshotLogBytes, (long)(state.Snapshot?.Length ?? 0), raft.RecoveredLogBytes, _time)
         {

@@ -13,8 +13,9 @@ internal sealed class ForwardReplyCache
     public const int PeersMax = 2 * Membership.NodesMax;
 
     /// <summary>
-    /// A request may have been evicted if its id is at most the last evicted id and less than this far below it. Each
-    /// process starts its ids at a random value, so any other id is a new request or comes from another process.
+    /// The number of request ids, counting down from the last evicted id, whose replies are assumed to be possibly
+    /// evicted. An id outside this range belongs to a new request or to another process, because each process starts
+    /// numbering its requests at a random value.
     /// </summary>
     private const ulong EvictedIdRange = 1UL << 32;
 

@@ -1,13 +1,16 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Connection events from the transport, an addition to the paper that speeds up elections and replication. A follower
-/// that loses its connection to the leader starts a "fast election": it campaigns without waiting for the election
-/// timeout. A leader pauses replication to a disconnected peer.
+/// Handles connection events from the transport. This is an extension to the Raft paper that speeds up elections and
+/// replication. A follower that loses its connection to the leader starts a "fast election": it campaigns without
+/// waiting for the election timeout. A leader pauses replication to a disconnected peer.
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>The most campaigns in one fast election, after which the normal election timeout applies.</summary>
+    /// <summary>
+    /// How many times a follower that has lost its connection to the leader campaigns without waiting for the election
+    /// timeout. After that, the normal timeout applies.
+    /// </summary>
     internal const int FastElectionAttemptsMax = 10;
 
     /// <summary>
@@ -55,14 +58,15 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Treats a partly received large message as a sign that its sender is alive, and postpones timeouts. This applies
-    /// only if the sender has been silent for a heartbeat interval, so a fast link is unaffected.
+    /// Treats progress in receiving a large message as a sign that the sender is alive, and postpones timeouts. Does
+    /// nothing if there was contact with the sender within the last heartbeat interval, so fast links are unaffected.
     /// </summary>
     private void OnReceiveProgress(NodeId from)
     {
         if (FindPeer(from) is not { IsUnconnected: false })
         {
-            // Data from a disconnected peer proves nothing: its kernel still delivers buffered data after it exits.
+            // Data from a disconnected peer does not prove that the peer is alive. The peer's kernel keeps delivering
+            // buffered data after the process has exited.
             return;
         }
 

@@ -30,14 +30,15 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
             using (var copy = (RocksEngine)RocksEngine.Open(_outgoing, _options))
             {
                 sink = begin(copy);
-                copy.Flush(); // Opening the copy wrote to it. Flush now, because closing would not report a failure.
+                copy.Flush(); // Opening the copy modified it. Flush explicitly, since closing hides errors.
             }
 
             FileArchive.Write(_outgoing, format, sink);
         }
         catch (IOException e) when (IsRefusal(e) && Status.TextOf(e) is { } text)
         {
-            // Replace the usual message, which advises a restart. The node keeps running, and sends rows instead.
+            // Replace the usual error message, which advises a restart. No restart is needed: the node keeps running,
+            // and sends its snapshot as serialized rows instead of files.
             throw new IOException($"RocksDB cannot create a checkpoint: {text}.");
         }
         finally
@@ -68,7 +69,8 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         }
         catch (Exception e) when (IsRefusal(e) && Status.TextOf(e) is { } text)
         {
-            // Replace the usual message, whose advice applies only to the node's own files.
+            // Replace the usual error message. Its advice applies to the node's own database, not to files received
+            // from a peer.
             DropReceived();
             throw e is EngineCorruptException
                 ? new EngineCorruptException($"The received files are corrupt: {text}. Check the disks of both nodes.")
@@ -76,9 +78,9 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         }
         catch (Exception e) when (IsRefusal(e))
         {
-            // Clean up only after a harmless failure. Any other failure stops the node. The leftover files then tell
-            // it,
-            // after its restart, to request a snapshot of rows instead of files.
+            // Delete the received files only after a failure that the node survives. Any other failure stops the node.
+            // When the node restarts, it finds the leftover files, and therefore requests a snapshot of serialized rows
+            // instead of files.
             DropReceived();
             throw;
         }
@@ -89,17 +91,20 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
     /// <summary>
     /// Removes the files of a transfer that a crash interrupted. The node's data directory must be locked.
     /// </summary>
-    /// <returns>Whether there were received files from a switch that was never committed.</returns>
+    /// <returns>
+    /// Whether there were received files that the node had not yet committed to using as its database.
+    /// </returns>
     public bool DropLeftovers()
     {
-        Switch.Finish(); // A committed switch must finish, because the received files are then the only state.
+        Switch.Finish(); // Complete any committed switch to received files: they are the only state.
         var hasReceived = disk.List(Switch.Incoming).Count > 0;
         Array.ForEach([Switch.Incoming, _outgoing, $"{_outgoing}.tmp"], Remove);
         return hasReceived;
     }
 
     /// <summary>
-    /// Whether the failure is one that <see cref="IFileEngine"/> defines as harmless, so that only the transfer fails.
+    /// Whether an exception should fail only the file transfer, and leave the node running. <see cref="IFileEngine"/>
+    /// specifies which exceptions these are.
     /// </summary>
     private static bool IsRefusal(Exception error) => error is (IOException and not SyncFailedException)
         or EngineCorruptException or UnauthorizedAccessException or OutOfMemoryException;

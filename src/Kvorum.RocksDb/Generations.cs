@@ -4,8 +4,9 @@ namespace Kvorum.RocksDb;
 internal static class Generations
 {
     /// <summary>
-    /// Deletes the keys of all other generations (key prefixes): those that a snapshot replaced, and any left by an
-    /// incomplete snapshot load.
+    /// Deletes all keys outside the current generation. A generation is a key prefix that holds one complete copy of
+    /// the state. The other generations hold state that a snapshot replaced, or data left by an incomplete snapshot
+    /// load.
     /// </summary>
     public static void DropOthers(Database database, Batch batch, uint generation)
     {
@@ -14,8 +15,8 @@ internal static class Generations
             batch.DeleteRange(Keys.Generation(1), Keys.Generation(generation));
         }
 
-        // Delete later generations only if they have keys. A needless range tombstone would prevent the next
-        // snapshot's files from being ingested into the last level.
+        // Delete the generations after the current one only if they contain keys. An unnecessary range tombstone there
+        // would stop RocksDB from ingesting the next snapshot's files into the last LSM level.
         var start = Keys.Generation(generation + 1);
         var end = Keys.Generation(uint.MaxValue);
         using var cursor = database.Iterate(start, end);

@@ -5,15 +5,19 @@ namespace Kvorum.RocksDb;
 /// <summary>The engine's metadata records, background maintenance, and loading of snapshots.</summary>
 public sealed partial class RocksEngine
 {
-    /// <summary>The number of rows that one maintenance step drops.</summary>
+    /// <summary>The maximum number of compacted rows that one step of background maintenance deletes.</summary>
     private const int DroppedRowsMax = 1_024;
 
-    /// <summary>While a snapshot is loaded, compaction's work list is written in batches of this size.</summary>
+    /// <summary>
+    /// While a snapshot is being loaded, the write batch is written to the database whenever it reaches this size. The
+    /// batch holds the list of rows that history compaction will later delete.
+    /// </summary>
     private const long LoadedBytesMax = 1 << 20;
 
     /// <summary>
-    /// The key of the last loaded snapshot row. That row is buffered until the next one shows whether it is the key's
-    /// newest version, which decides the table that it goes into.
+    /// The key of the row most recently read while loading a snapshot. That row is buffered until the next row shows
+    /// whether the key has a later version, because a key's latest version is stored in a different table from its
+    /// older versions.
     /// </summary>
     private byte[] _loadedKey = [];
 
@@ -59,13 +63,13 @@ public sealed partial class RocksEngine
         {
             StoreSizes(_batch);
             _database.Write(_batch);
-            Enter(_newest.State); // Take a new snapshot, because the current one would pin the dropped rows.
+            Enter(_newest.State); // Renew the RocksDB snapshot: the old one would keep the deleted rows.
         }
 
         var isCounting = CountSlice();
         if (IsReclaimDue(isDropping: hasMore))
         {
-            ChooseCompression(); // After a restart with a lower quota, no publish may have chosen the compression yet.
+            ChooseCompression(); // After a restart with a lower quota, Publish may not have called this yet.
             _reclaimer.Request();
             _droppedBytes = 0;
         }
@@ -73,7 +77,8 @@ public sealed partial class RocksEngine
         return isCounting || hasMore || (rebuilds && _index.From > 0);
     }
 
-    /// <returns>Whether more rows may be left to drop.</returns>
+    /// <summary>Deletes a limited number of the rows that compaction has made obsolete.</summary>
+    /// <returns>Whether more such rows may remain.</returns>
     private bool DropCompacted()
     {
         if (Keys.RevisionOf(_workStart).Main > _newest.State.Compacted)

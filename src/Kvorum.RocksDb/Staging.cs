@@ -1,9 +1,9 @@
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Buffers changes that only the writer sees until they are written atomically. It combines a plain write batch with an
-/// index of the changes that the writer may read back. RocksDB's indexed batch would index all changes, and more than
-/// double a delete's cost.
+/// Buffers changes until they are written to the database atomically. Until then, only the writer can see them. It uses
+/// a plain RocksDB write batch, plus its own index of just those changes that the writer may read back. RocksDB's
+/// <c>WriteBatchWithIndex</c> would index every change, which more than doubles the cost of a delete.
 /// </summary>
 internal sealed class Staging(Database database) : IDisposable
 {
@@ -13,13 +13,14 @@ internal sealed class Staging(Database database) : IDisposable
     public const int ScannedBytesMax = 2 << 20;
 
     /// <summary>
-    /// The maximum number of deleted ranges, which are searched linearly. Further deletes are indexed per key.
+    /// The maximum number of deleted ranges to track, which is limited because they are searched linearly. Beyond this
+    /// limit, each deleted key is tracked individually.
     /// </summary>
     public const int RangesMax = 4_096;
 
     /// <summary>
-    /// A delete starts a range, instead of being indexed per key, if at least this many rows of the last scan still
-    /// follow it.
+    /// The threshold for tracking deletes as a range instead of key by key. Deleting a row of the last scan starts a
+    /// range if at least this many cached rows of that scan come after it.
     /// </summary>
     private const int RangeRowsMin = 64;
 
@@ -31,26 +32,36 @@ internal sealed class Staging(Database database) : IDisposable
     private readonly Queue<(byte[] Key, byte[] Value)> _scanned = new();
     private readonly List<(byte[] Key, byte[] Value)> _later = [];
 
-    /// <summary>Inclusive key ranges in which all stored rows are deleted. Per-key entries take precedence.</summary>
+    /// <summary>
+    /// Inclusive key ranges in which all stored rows are staged for deletion. A change staged for an individual key in
+    /// <c>_entries</c> overrides these ranges.
+    /// </summary>
     private readonly List<(byte[] First, byte[] Last)> _deleted = [];
 
     private int _scannedBytes;
 
     /// <summary>
-    /// The cursor whose rows are being cached in <see cref="_scanned"/>. The cached rows must be contiguous.
+    /// The cursor whose rows are being cached in <see cref="_scanned"/>. Only one cursor fills the cache, because the
+    /// cached rows must be consecutive.
     /// </summary>
     private MergedCursor? _keeper;
 
     /// <summary>
-    /// The key of the cached scan row that <see cref="Get"/> returned last; null once it is deleted or another change
-    /// is staged.
+    /// The key of the last row that <see cref="Get"/> returned from the scan cache, <c>_scanned</c>. It is reset to
+    /// null when that row is deleted or any other change is staged.
     /// </summary>
     private byte[]? _taken;
 
-    /// <summary>Whether the last deleted range ends just before <see cref="_taken"/>, and so can be extended.</summary>
+    /// <summary>
+    /// Whether the most recently deleted range ends at the row just before <see cref="_taken"/>. If so, deleting that
+    /// key extends the range instead of starting a new one.
+    /// </summary>
     private bool _isRangeOpen;
 
-    /// <summary>The underlying batch. Changes added to it directly cannot be read until it is written.</summary>
+    /// <summary>
+    /// The underlying RocksDB write batch. Changes added directly to the batch are not visible to reads through this
+    /// class until the batch is written to the database.
+    /// </summary>
     public Batch Batch { get; } = new();
 
     public int DeletedRangeCount => _deleted.Count;
@@ -65,7 +76,8 @@ internal sealed class Staging(Database database) : IDisposable
     }
 
     /// <summary>
-    /// Defers the put of a key that is written once and not read back. This groups adjacent keys, which RocksDB inserts
+    /// Queues a put, to be added to the batch later. Use it for a key that is written once and not read back. Adding
+    /// the queued puts together keeps adjacent keys next to each other in the batch, which lets RocksDB insert them
     /// faster.
     /// </summary>
     public void PutLater(byte[] key, byte[] value)
@@ -97,8 +109,8 @@ internal sealed class Staging(Database database) : IDisposable
         entry.Length = null;
         if (entry.IsNew)
         {
-            // Drop the entry of a key that existed only in this batch. Otherwise scans would have to skip every
-            // short-lived key, such as those of a lock's former holders.
+            // The key was both created and deleted in this batch, so remove it from the index. Otherwise scans would
+            // have to skip an entry for every short-lived key, such as the keys of a lock's former holders.
             _entries.Remove(entry);
         }
     }
@@ -129,10 +141,16 @@ internal sealed class Staging(Database database) : IDisposable
         : database.TryCopy(database.NewestReads, key, destination);
 
     /// <summary>
-    /// Returns a cursor that merges staged and stored rows up to an end. Nothing may be staged while it is in use.
+    /// Returns a cursor that merges the staged changes with the stored rows, up to the key <paramref name="end"/>. Do
+    /// not stage further changes while the cursor is in use.
     /// </summary>
-    /// <param name="written">A cursor over the stored rows, with the same end. It is disposed with the result.</param>
-    /// <param name="keepsRows">Whether to cache the rows, for calls of <see cref="Get"/> in the same order.</param>
+    /// <param name="written">
+    /// A cursor over the stored rows that has the same end key. Disposing the returned cursor also disposes this one.
+    /// </param>
+    /// <param name="keepsRows">
+    /// Whether to cache the scanned rows, to speed up later calls to <see cref="Get"/> that ask for them in the same
+    /// order.
+    /// </param>
     public IForwardCursor Merge(IForwardCursor written, byte[] end, bool keepsRows = false)
     {
         var cursor = new MergedCursor(this, written, end);
@@ -231,7 +249,8 @@ internal sealed class Staging(Database database) : IDisposable
         private bool _hasWritten;
 
         /// <summary>
-        /// The result of comparing the staged key with the stored key. The staged row is current unless it is positive.
+        /// The result of comparing the next staged key with the next stored key. The cursor is on the staged row if
+        /// this is 0 or negative, and on the stored row if it is positive.
         /// </summary>
         private int _order;
 

@@ -16,8 +16,8 @@ namespace Kvorum.Client;
 internal static class BlockingCall
 {
     /// <summary>
-    /// The maximum size of an HTTP/2 frame. All requests of a call must fit in one frame. This class needs no flow
-    /// control, because the initial window is about four times as large.
+    /// The maximum size of an HTTP/2 frame. All request messages of a call must fit in one frame. HTTP/2's initial
+    /// flow-control window is about four times this size, so this class need not implement flow control.
     /// </summary>
     public const int FrameBytesMax = 16_384;
 

@@ -29,10 +29,13 @@ internal sealed class EndpointPool : IDisposable
     private volatile bool _isStale = true;
     private long _lookedUpAt;
 
-    /// <summary>The last lookup. Callers share it, and none of them can cancel it.</summary>
+    /// <summary>
+    /// The most recent DNS lookup. Concurrent callers wait for the same task, and cancelling one caller does not cancel
+    /// the lookup.
+    /// </summary>
     private Task<Endpoint[]>? _lookup;
 
-    /// <param name="closing">Fires before the pool is disposed.</param>
+    /// <param name="closing">A token that is cancelled before the pool is disposed.</param>
     public EndpointPool(KvorumClientOptions options, CancellationToken closing)
     {
         _options = options;
@@ -44,14 +47,18 @@ internal sealed class EndpointPool : IDisposable
     /// </summary>
     public int Preferred => _preferred;
 
-    /// <summary>The endpoints as of the last lookup; at least one after the first call.</summary>
+    /// <summary>
+    /// The endpoints found by the last DNS lookup. Once <c>EndpointsAsync</c> has succeeded, there is at least one.
+    /// </summary>
     public Endpoint[] Known => _endpoints;
 
     /// <summary>
     /// Returns the current endpoints (at least one), after a DNS lookup if they are stale. A call uses the same list
     /// for all its attempts.
     /// </summary>
-    /// <exception cref="KvorumUnavailableException">No name resolves, and none did before.</exception>
+    /// <exception cref="KvorumUnavailableException">
+    /// None of the host names can be resolved, and no earlier lookup succeeded.
+    /// </exception>
     /// <exception cref="ObjectDisposedException">The client was disposed during a lookup.</exception>
     public ValueTask<Endpoint[]> EndpointsAsync(CancellationToken cancel) =>
         _isStale ? new(SharedLookupAsync().WaitAsync(cancel)) : new(_endpoints);
@@ -79,7 +86,8 @@ internal sealed class EndpointPool : IDisposable
     }
 
     /// <summary>
-    /// Returns an endpoint for direct calls to any member. Only the request's timeout limits the time to connect.
+    /// Returns an endpoint for calling one specific member at the given URL. The endpoint has no connect timeout, so
+    /// only the request's own timeout applies.
     /// </summary>
     public Endpoint At(Uri url) => _direct.GetOrAdd(
         url, _ => new Endpoint(url, address: null, _options with { ConnectTimeout = Timeout.InfiniteTimeSpan }));

@@ -12,8 +12,8 @@ namespace Kvorum.Client;
 /// </summary>
 /// <remarks>
 /// A value is serialized only once, because its getters, callbacks and lazy sequences may have side effects. If the
-/// value also survives a round trip without its public fields, they are then cut from the JSON. This keeps the bytes
-/// equal to those that identify set members stored by earlier releases.
+/// value survives a round trip even without its public fields, those fields are removed from the JSON. Earlier releases
+/// did not write public fields, and a set member is identified by its bytes, so this keeps existing members matching.
 /// </remarks>
 internal sealed class ExactJson<T>
 {
@@ -38,8 +38,9 @@ internal sealed class ExactJson<T>
         _markedWriter = new(() => JsonContracts.Extend(
             given, options => options.TypeInfoResolver = options.TypeInfoResolver?.WithAddedModifier(RefuseBehaviour)));
 
-        // Skip the round-trip check for a scalar such as a number or date, whose converter is trusted. Also skip it for
-        // a source-generated context that supports only serialization.
+        // Written values are normally deserialized again to check that nothing is lost. Skip that check for a scalar
+        // such as a number or date, whose converter is trusted, and for a source-generated context that cannot
+        // deserialize.
         var isScalar = given.Kind is JsonTypeInfoKind.None && Nullable.GetUnderlyingType(typeof(T)) is null
             && typeof(T) != typeof(object) && typeof(T) != typeof(string);
         _isChecked = !isScalar && (_reader != given || given.OriginatingResolver is not JsonSerializerContext);
@@ -61,14 +62,16 @@ internal sealed class ExactJson<T>
     public byte[] Write(T value, ChangedValuePolicy? policy) =>
         Write(value, isMember: false, nameof(value), policy).Json;
 
-    /// <param name="isStored">False for a lookup, which also accepts a member that cannot be stored.</param>
+    /// <param name="isStored">
+    /// True if the set member will be stored. False if it is only being looked up, which skips the round-trip check.
+    /// </param>
     /// <exception cref="ArgumentException">The member would not survive a round trip.</exception>
     public MemberBytes WriteMember(T member, bool isStored, ChangedValuePolicy? policy = null)
     {
         var (json, recording) = Write(member, isMember: true, isStored ? nameof(member) : null, policy);
 
-        // The JSON without fields is the member's key in releases up to 0.3. It is not used if it is an empty object,
-        // because that does not identify any particular member.
+        // Releases up to 0.3 identified a set member by its JSON without public fields, so return that form as Former.
+        // Omit it if it is the empty object {}, which does not identify any particular member.
         var bytes = json == recording.Plain
             ? new MemberBytes(json, OmitsFields: recording.Whole.Length > json.Length)
             : new MemberBytes(json, Former: recording.Plain is [(byte)'{', (byte)'}'] ? null : recording.Plain);
@@ -76,8 +79,9 @@ internal sealed class ExactJson<T>
     }
 
     /// <summary>
-    /// Makes the serialization of tasks, lazy values, iterators and similar objects throw. They may occur in fields
-    /// that are marked as not serialized, and reading them could block, start work or consume items.
+    /// Modifies a JSON contract so that serializing a task, lazy value, iterator or similar object throws. Such objects
+    /// may occur in fields whose attributes exclude them from serialization, and reading one could block, start work or
+    /// consume items.
     /// </summary>
     private static void RefuseBehaviour(JsonTypeInfo type)
     {
@@ -89,7 +93,8 @@ internal sealed class ExactJson<T>
 
         foreach (var member in type.Properties.Where(member => JsonMembers.IsMarked(type, member)))
         {
-            // A property is stored despite its mark, so the first pass has read it already.
+            // Guard only fields. A property is serialized even if it has such an ignore attribute, so the first
+            // serialization has already read it.
             if (member is { Get: { } get, AttributeProvider: not PropertyInfo })
             {
                 member.Get = owner => RefuseLazySequence(get(owner));
@@ -102,8 +107,9 @@ internal sealed class ExactJson<T>
     }
 
     /// <returns>
-    /// The bytes under which release 0.4 may have stored the member. In the first, the fields that are marked as not
-    /// serialized have their defaults; in the second, if there is one, they have their actual values.
+    /// One or two byte sequences under which release 0.4 may have stored the set member. In the first sequence, fields
+    /// whose attributes exclude them from serialization have their default values. In the second, if present, those
+    /// fields have their actual values.
     /// </returns>
     private Bytes[] WriteMarked(T member, JsonRecording first) => JsonContracts.Try<Bytes[]>(() =>
     {
@@ -113,21 +119,25 @@ internal sealed class ExactJson<T>
         using var stream = new MemoryStream(buffer);
         JsonSerializer.Serialize(stream, member, _markedWriter.Value);
 
-        // Use the new bytes only if the member serializes the same way twice. If the first pass consumed a lazy
-        // sequence, they would identify a different member.
+        // Return the bytes just written only if serializing the set member again gives the same result as 'first'. The
+        // first serialization may have consumed a lazy sequence, and the new bytes would then describe a different set
+        // member.
         var isRepeatable = first.IsSameAs(JsonRecording.Of(member, _memberWriter.Value, isCopy: false));
         return isRepeatable ? [first.Whole, buffer[..(int)stream.Position]] : null;
     }) ?? [first.Whole];
 
-    /// <param name="parameter">The parameter name for the exception; null to skip the check.</param>
+    /// <param name="parameter">
+    /// The parameter name for the <c>ArgumentException</c> that is thrown if the value would not survive a round trip;
+    /// null to skip the round-trip check.
+    /// </param>
     private (byte[] Json, JsonRecording Recording) Write(
         T value, bool isMember, string? parameter, ChangedValuePolicy? policy)
     {
         var writer = (isMember ? _memberWriter : _valueWriter).Value;
         var recording = JsonRecording.Of(value, writer, isCopy: false);
 
-        // Serialize again without the fields. Prefer a deserialized copy for this, because a sequence in the original
-        // value may be enumerable only once.
+        // The public fields could not be removed from the recorded JSON, so serialize again without them. Serialize a
+        // deserialized copy if possible, because a sequence in the original value may be enumerable only once.
         if (isMember && recording.HasUncutFields
             && !(FindEqualCopy(recording, writer) is T equal && recording.TryCompletePlain(equal, _given)))
         {
@@ -163,7 +173,8 @@ internal sealed class ExactJson<T>
             var loss = JsonCheck.FindLoss(value, () => JsonContracts.Try(RecordCopy));
             if (loss is null && policy is { IsEnabled: true })
             {
-                // If a getter throws on the copy but not on the value, the member is unknown, so report the root.
+                // If a getter throws on the deserialized copy but not on the original, there is no way to tell which
+                // member changed. Report the JSON root, "$", as changed.
                 var recorded = last ?? JsonContracts.Try(RecordCopy);
                 var changed = recorded is null
                     ? ["$"]
@@ -178,15 +189,17 @@ internal sealed class ExactJson<T>
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            // Report any exception as a loss, including one from the type's own constructor or setters.
+            // Any exception means that the value does not survive a round trip, even one thrown by the type's own
+            // constructor or setters.
             return e.Message;
         }
     }
 
-    /// <param name="failure">
-    /// The error that forced a fallback to the caller's contract, which ignores public fields and private setters; null
-    /// if there was none.
-    /// </param>
+    /// <summary>
+    /// Deserializes a value, including its public fields and private setters. If that is not supported, falls back to
+    /// the caller's unmodified <c>JsonTypeInfo</c>, which ignores those members.
+    /// </summary>
+    /// <param name="failure">The message of the error that caused the fallback; null if there was no fallback.</param>
     private T? Read(ReadOnlySpan<byte> json, out string? failure)
     {
         try
@@ -204,17 +217,18 @@ internal sealed class ExactJson<T>
 
 /// <summary>The serialized forms that identify a member of a set.</summary>
 /// <param name="Former">
-/// The member's bytes in releases up to 0.3, which did not store public fields; null if they are the same, or identify
-/// no particular member.
+/// The bytes under which releases up to 0.3, which did not store public fields, stored the member. Null if those bytes
+/// equal <c>Bytes</c>, or are an empty JSON object and so identify no particular member.
 /// </param>
 /// <param name="OmitsFields">
-/// Whether the bytes omit public fields that deserialization restores anyway. In releases up to 0.3, members with other
-/// field values had these same bytes.
+/// Whether <c>Bytes</c> leaves out public fields because deserialization restores their values anyway. Releases up to
+/// 0.3 also used these same bytes for members whose fields had other values.
 /// </param>
 internal readonly record struct MemberBytes(Bytes Bytes, byte[]? Former = null, bool OmitsFields = false)
 {
     /// <summary>
-    /// The member's possible bytes in release 0.4, which also stored fields that are marked as not serialized.
+    /// The byte sequences under which release 0.4 may have stored this set member. That release also serialized fields
+    /// whose attributes exclude them from serialization.
     /// </summary>
     public Bytes[] Marked { get; init; } = [];
 }

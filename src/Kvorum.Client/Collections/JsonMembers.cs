@@ -16,7 +16,8 @@ internal static class JsonMembers
     private static readonly ConditionalWeakTable<Type, FieldInfo[]> PrivateFields = [];
 
     /// <summary>
-    /// Returns the members, such as public fields, that the extended contract writes but the caller's does not.
+    /// Returns the members, such as public fields, that this library adds to a type's JSON. These are the members that
+    /// <paramref name="type"/> writes but that the caller's own serializer options would leave out.
     /// </summary>
     public static JsonPropertyInfo[] AddedTo(JsonTypeInfo type, JsonSerializerOptions given)
     {
@@ -73,11 +74,15 @@ internal static class JsonMembers
         ? RuntimeHelpers.GetUninitializedObject(type)
         : null;
 
-    /// <summary>
-    /// Guesses whether a get-only property exposes stored state rather than a computed value. It may do so if the type
-    /// has a field with a matching name, a private field of the property's reference type, or a private value-type
-    /// field while deserialization sets no member at all. State is also assumed where the fields cannot be inspected:
-    /// in abstract types and interfaces, and for object-valued properties under native AOT.
+    /// <summary>Guesses whether a get-only property returns stored state rather than a computed value. Returns true if
+    /// any of these holds:
+    /// <list type="bullet">
+    /// <item>The declaring type has a field whose name matches the property's.</item>
+    /// <item>The property has a reference type, and there is a private field of that type.</item>
+    /// <item>There is a private value-type field, and deserialization sets no member at all.</item>
+    /// <item>The fields cannot be inspected: the type is abstract or an interface, or the property returns an object
+    /// and the program runs under native AOT.</item>
+    /// </list>
     /// </summary>
     private static bool HoldsState(JsonTypeInfo type, JsonPropertyInfo property)
     {
@@ -105,9 +110,9 @@ internal static class JsonMembers
         DeclaredBy(type).Any(member => AreRelated(member.Name, name) && IsMarked(member));
 
     /// <summary>
-    /// Whether the member has an attribute that excludes it from serialization. Some attributes are matched by name,
-    /// which also covers Json.NET's <c>[JsonIgnore]</c>. <c>[XmlIgnore]</c> is not one of them, because it often marks
-    /// real data that XML cannot represent.
+    /// Whether the member has an attribute that excludes it from serialization. Some attributes are matched by type
+    /// name, so that Json.NET's <c>[JsonIgnore]</c> is also recognized. <c>[XmlIgnore]</c> does not count, because it
+    /// often marks real data that XML cannot represent.
     /// </summary>
     private static bool IsMarked(MemberInfo member) => member.GetCustomAttributes(inherit: false).Any(mark =>
         mark is JsonIgnoreAttribute own ? own.Condition is JsonIgnoreCondition.Always

@@ -2,13 +2,16 @@ using System.Runtime.ExceptionServices;
 
 namespace Kvorum.Client;
 
-/// <summary>Takes and dequeues the items of a <see cref="DistributedQueue{T}"/>. Thread-safe.</summary>
+/// <summary>
+/// Consumes the items of a <see cref="DistributedQueue{T}"/>, either by reserving an item for processing (take) or by
+/// removing it at once (dequeue). Thread-safe.
+/// </summary>
 internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, QueueWriter writer, ValueCodec<T> codec)
     where T : notnull
 {
     /// <summary>
-    /// After losing an item to another consumer, a dequeue reads about this many bytes of the next items' values, so
-    /// that one transaction can try them all.
+    /// If another consumer removes the first item before this one can, the dequeue next reads several items, with about
+    /// this many bytes of values in total. One transaction then takes the first of them that is still available.
     /// </summary>
     private const int RaceBytesMax = 64 << 10;
 
@@ -20,15 +23,15 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     private readonly UnmovableItems _unmovable = new(client.Time);
 
     /// <summary>
-    /// Stuck items: they cannot be delivered, and their failure cannot be recorded either. They are skipped as long as
-    /// other items are available.
+    /// The items that cannot be delivered, and for which the cluster also refuses to record a failed attempt. Consumers
+    /// skip these items as long as other items are available.
     /// </summary>
     private readonly UnmovableItems _stuck = new(client.Time);
 
     /// <summary>
-    /// The remaining items that the last dequeue read from the front of the queue, cached for the next dequeues. The
-    /// array is never modified. Only an item that returns to the queue can belong ahead of them, and it is delayed by
-    /// at most these items.
+    /// Items that the last dequeue read from the front of the queue but did not remove, cached for later dequeues. The
+    /// array is replaced, never modified. The cache can put items out of order only if an earlier item is returned to
+    /// the queue; that item then waits until, at most, the cached items have been dequeued.
     /// </summary>
     private KeyValue[] _ahead = [];
 
@@ -57,8 +60,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             }
             catch (KvorumRefusedException e) when (e.IsQuotaExceeded)
             {
-                // The user's lease quota may be used up by the leases that time the retry delays of failed items. Those
-                // expire by themselves, so wait and retry if there are any.
+                // Each failed item's retry delay is timed by a lease, and those leases may have used up the user's
+                // lease quota. They expire by themselves, so if any exist, wait and try again.
                 if (!await _reader.HasLeasedDelayAsync(cancel).ConfigureAwait(false))
                 {
                     throw;
@@ -91,7 +94,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     }
 
     /// <returns>
-    /// The dequeued item. If none is available, <c>Empty</c> holds the result of the read that found none.
+    /// The dequeued item in <c>Item</c>. If no item was available, <c>Empty</c> is set instead, to the queue state that
+    /// was read, from which the caller can wait for an item.
     /// </returns>
     public async Task<(T? Item, QueueFront? Empty)> TryDequeueAsync(CancellationToken cancel)
     {
@@ -110,7 +114,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                 ahead = front.Items;
             }
 
-            // Clear the cache, so that concurrent callers read the queue themselves until this call has an item.
+            // Clear the cache of prefetched items, so that concurrent callers read the queue from the cluster until
+            // this call has removed an item.
             Volatile.Write(ref _ahead, []);
             var (items, values) = await ReadValuesAsync(ahead.Take(count), cancel).ConfigureAwait(false);
             if (items.Count > 0 && await FirstOfAsync(items, item => [Step.Delete(item.Key)], cancel)
@@ -132,12 +137,13 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         + "alarm list' still shows the alarm, run 'kvorum compact' and 'kvorum alarm disarm'.", e);
 
     /// <summary>
-    /// Reads the first available items. If the first item has failed without its consumer recording that, as after a
-    /// crash, it is first delayed or moved to the dead letters.
+    /// Reads the available items at the front of the queue. If a consumer took the first item and never reported the
+    /// outcome, as after a crash, this method first records the failure, which delays the item or moves it to the
+    /// dead-letter queue.
     /// </summary>
     /// <param name="oldError">
-    /// The last error of a stuck (undeliverable) item before this call. If only stuck items are left and there is a
-    /// newer error, it is thrown.
+    /// The value that <c>_stuck.LastError</c> had before this call. If only undeliverable items are left and a newer
+    /// error has been recorded, the newer error is thrown.
     /// </param>
     private async Task<QueueFront> ReadFrontAsync(Exception? oldError, CancellationToken cancel)
     {
@@ -157,7 +163,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                     ExceptionDispatchInfo.Throw(error);
                 }
 
-                // Try the skipped items again, because the cluster may have enough space for their writes by now.
+                // Try the skipped items again. The store may now have enough space to record their failures.
                 continue;
             }
 
@@ -192,13 +198,16 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     }
 
     /// <summary>
-    /// Whether the item has failed so often that it must become a dead letter, or move behind the waiting items. An
-    /// item with a random id needs no new key for the latter, because its mod revision orders it.
+    /// Whether the item has failed so often that it needs a new key, either to become a dead letter or to move to the
+    /// back of the queue. An item with a random id can move to the back without a new key, because such items are
+    /// ordered by mod revision.
     /// </summary>
     private bool MustMove(KeyValue item) => QueueKeys.AttemptOf(item) > AttemptsMax
         || (item.Version > QueueWriter.AttemptsInPlace && item.Key < keys.Unordered.From);
 
-    /// <returns>The item with its value; null if it has changed.</returns>
+    /// <returns>
+    /// The item, read again with its value; null if it has been modified or deleted since it was listed.
+    /// </returns>
     private async Task<KeyValue?> ReadAsync(KeyValue item, CancellationToken cancel) =>
         await client.GetAsync(item.Key, options: null, cancel).ConfigureAwait(false) is { } now
         && now.ModRevision == item.ModRevision ? now : null;
@@ -229,7 +238,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             }
             catch (KvorumUnreadableValueException e)
             {
-                // Record the failure only if this is the first item. Otherwise deliver the earlier ones first.
+                // Record the failure only if the unreadable item is the first one. Otherwise stop here, and deliver the
+                // readable items that precede it.
                 if (items.Count == 0)
                 {
                     await FailUnreadableAsync(() => keys.IfFree(item), item, QueueKeys.AttemptOf(item), e)
@@ -280,8 +290,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     }
 
     /// <summary>
-    /// Reserves the first of the items that is still free. The same transaction counts the attempt, because a consumer
-    /// that crashes could not do so later.
+    /// Reserves the first of the items that no other consumer has taken. The same transaction increments the item's
+    /// attempt count, so that the attempt is counted even if this consumer crashes.
     /// </summary>
     /// <returns>Null if other consumers took all the items first.</returns>
     private async Task<Reservation?> ReserveAsync(KeyValue[] items, Lease lease, CancellationToken cancel)
@@ -309,7 +319,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         }
         catch (KvorumRefusedException e) when (e.Reason == "NotFound")
         {
-            lease.Lose("it expired or was revoked"); // Marking the lease as lost restarts the take with a new one.
+            lease.Lose("it expired or was revoked"); // LeasedWork then runs the take again with a new lease.
             throw;
         }
 
@@ -331,8 +341,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     }
 
     /// <summary>
-    /// Reserves an item by moving it to a key that contains the lease's id. Unlike a separate reservation key, this
-    /// needs no additional space in any quota.
+    /// Reserves an item by moving it to a new key that contains the lease's id. The usual way to reserve an item adds a
+    /// separate marker key. Moving the item instead needs no additional space under any quota.
     /// </summary>
     private async Task<Reservation?> HoldAsync(KeyValue[] items, Lease lease, CancellationToken cancel)
     {
@@ -368,12 +378,12 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     }
 
     /// <summary>
-    /// Runs the steps for the first item that is still free. One nested transaction tries the items in order, so that
-    /// concurrent consumers each get a different item without retrying.
+    /// Runs <paramref name="steps"/> on the first of the items that no other consumer has taken. A single nested
+    /// transaction tries the items in order, so concurrent consumers each get a different item without having to retry.
     /// </summary>
     /// <returns>
-    /// The index of the item whose steps ran, and their results. If the response to a retry lacks the results, the
-    /// index is only a lower bound.
+    /// The index of the item on which the steps ran, and the steps' results. If the transaction was retried and the
+    /// response has no step results, the index is only a lower bound.
     /// </returns>
     private async Task<(int? Place, TransactionResult Result)> FirstOfAsync(
         IReadOnlyList<KeyValue> items, Func<KeyValue, Step[]> steps, CancellationToken cancel)
@@ -384,8 +394,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             all = keys.IfFree(items[i]).Then(steps(items[i])).Else(Step.Run(all));
         }
 
-        // The commit cannot be cancelled, because that could remove or reserve an item that no consumer receives. The
-        // client's timeout still limits it.
+        // Do not pass the cancellation token to the commit. A cancelled commit could still remove or reserve an item,
+        // which no consumer would then receive. The client's timeout still applies.
         cancel.ThrowIfCancellationRequested();
         var result = await client.CommitAsync(all, options: null, CancellationToken.None).ConfigureAwait(false);
         var index = 0;
@@ -408,10 +418,13 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     }
 
     /// <summary>
-    /// Records a failed attempt for an item that cannot be deserialized. Then throws if attempts are unlimited, because
-    /// the item would never become a dead letter.
+    /// Records a failed delivery attempt for an item that cannot be deserialized. If the queue has no limit on
+    /// attempts, also throws the error, because the item would never be moved to the dead-letter queue.
     /// </summary>
-    /// <returns>False if the cluster refuses to record the failure, so that the item is stuck.</returns>
+    /// <returns>
+    /// False if the cluster refuses the write that records the failure. The item then stays in the queue and cannot be
+    /// delivered.
+    /// </returns>
     private async Task<bool> FailUnreadableAsync(
         Func<Transaction> guard, KeyValue item, long attempt, KvorumUnreadableValueException error,
         bool isCounted = false)
@@ -451,8 +464,9 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         client.Logger.ItemUnreadable(attempt, named.Message);
         return true;
 
-        // A refusal is only logged, unless the item's key contains this take's lease id. Then it propagates and the
-        // take restarts with a new lease, because the next item reserved on this lease could get the same key.
+        // If the cluster refuses to move the item, normally just log the refusal. The exception is an item whose key
+        // contains the id of the current lease: the next item reserved on that lease could get the same key. In that
+        // case, let the refusal propagate, so that the take restarts with a new lease.
         async Task<bool> TryMoveAsync()
         {
             try

@@ -1,6 +1,9 @@
 namespace Kvorum.Client;
 
-/// <summary>Converts a collection's values to and from bytes, and names the key of an unreadable value.</summary>
+/// <summary>
+/// Converts a collection's values to and from bytes. If a value cannot be deserialized, the exception includes the
+/// value's key.
+/// </summary>
 internal sealed class ValueCodec<T>
     where T : notnull
 {
@@ -27,7 +30,9 @@ internal sealed class ValueCodec<T>
             ? serializer.Json.WriteMember(member, isStored, _policy)
             : new MemberBytes(Encode(member!)); // Encode refuses null.
 
-    /// <param name="value">The stored value or, for a set, the end of the key.</param>
+    /// <param name="value">
+    /// The bytes to deserialize: the stored value or, for a set, the key suffix that encodes the member.
+    /// </param>
     /// <param name="key">The key that holds the value.</param>
     /// <param name="revision">The revision that wrote the value.</param>
     /// <exception cref="KvorumUnreadableValueException">The value cannot be deserialized.</exception>

@@ -22,7 +22,9 @@ public sealed class Transaction
     internal bool IsReadOnly => Message.Success.Concat(Message.Failure)
         .All(step => step.RequestCase is V3.RequestOp.RequestOneofCase.RequestRange);
 
-    /// <summary>Adds conditions. Without any, the first branch is taken.</summary>
+    /// <summary>
+    /// Adds conditions to the transaction. A transaction with no conditions always runs its <c>Then</c> steps.
+    /// </summary>
     public Transaction If(params ReadOnlySpan<Condition> conditions)
     {
         foreach (var condition in conditions)
@@ -67,9 +69,9 @@ public sealed class Transaction
     public Transaction Else(params Step[] steps) => Else(new ReadOnlySpan<Step>(steps));
 
     /// <summary>
-    /// Returns a copy in which neither branch runs unless the condition holds. The original else-branch is nested in a
-    /// <see cref="Step.Run"/> that tests the condition again. A failed condition therefore shows as a result in which
-    /// both the outer and the nested transaction did not succeed.
+    /// Returns a copy of this transaction in which neither branch runs unless <paramref name="condition"/> holds. The
+    /// copy wraps the original else-branch in a nested transaction (<see cref="Step.Run"/>) that tests the condition
+    /// again. If the condition is false, both the outer and the nested result have <c>Succeeded</c> set to false.
     /// </summary>
     internal Transaction OnlyWhile(Condition condition)
     {
@@ -127,7 +129,7 @@ public sealed class Step
         return new Step(new V3.RequestOp { RequestTxn = transaction.Message });
     }
 
-    /// <summary>Raises the version of an existing key, which keeps its value and lease.</summary>
+    /// <summary>Rewrites an existing key without changing its value or lease, which increments its version.</summary>
     internal static Step Touch(Bytes key) => new(new V3.RequestOp
     {
         RequestPut = new V3.PutRequest { Key = Messages.ToPb(key), IgnoreValue = true, IgnoreLease = true },
@@ -138,8 +140,9 @@ public sealed class Step
 /// <param name="Succeeded">Every condition held.</param>
 /// <param name="Revision">The store's revision after the transaction.</param>
 /// <param name="Steps">
-/// One result for each step of the branch taken, in order. It is empty if a response of over 64 KiB was lost and the
-/// call was retried, because the cluster then remembers only that the transaction was applied, not what it read.
+/// One result for each step of the branch taken, in order. The list is empty if a response larger than 64 KiB was lost
+/// and the call was retried. For such a large response, the cluster remembers only that the transaction was applied,
+/// not the results of its steps.
 /// </param>
 public sealed record TransactionResult(bool Succeeded, long Revision, IReadOnlyList<StepResult> Steps)
 {

@@ -19,8 +19,8 @@ public sealed class Lease : IAsyncDisposable
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// How long a call waits for the callbacks of <see cref="Lost"/>. The wait is limited, because a callback may
-    /// itself be waiting for that call.
+    /// The longest time that a method of this class waits for the callbacks registered on <see cref="Lost"/>. The limit
+    /// prevents a deadlock if a callback is itself waiting for that method to return.
     /// </summary>
     private static readonly TimeSpan CallbackWaitMax = TimeSpan.FromSeconds(1);
 
@@ -63,14 +63,15 @@ public sealed class Lease : IAsyncDisposable
     public TimeSpan Ttl { get; }
 
     /// <summary>
-    /// Fires when the lease has ended or may have. Expiry is timed on this machine's clock from when the last
-    /// successful renewal was sent, so it fires before the cluster deletes the expired keys, even if the thread pool is
-    /// busy. It also fires with <see cref="KvorumClient.ClusterReplaced"/>, because a restore can bring back deleted
-    /// keys and drop others.
+    /// A token that is cancelled when the lease has ended or may have ended. The client measures the TTL on its own
+    /// clock, from when it sent the last successful renewal. The token is therefore cancelled before the cluster
+    /// deletes the lease's keys, even if the thread pool is busy. It is also cancelled when
+    /// <see cref="KvorumClient.ClusterReplaced"/> is, because restoring a cluster can bring back deleted keys and
+    /// remove others.
     /// </summary>
     public CancellationToken Lost { get; }
 
-    /// <summary>The minimum time until the lease expires; never negative.</summary>
+    /// <summary>A lower bound on the time that remains until the lease expires. It is never negative.</summary>
     public TimeSpan Left
     {
         get
@@ -109,7 +110,8 @@ public sealed class Lease : IAsyncDisposable
         _onReplaced.Unregister();
         _stop.Dispose();
 
-        // Fire Lost before revoking, because the revocation lets another process acquire a lock on this lease.
+        // Cancel the Lost token before revoking the lease. Once the lease is revoked, another process can acquire any
+        // lock that was held with it.
         await AnnounceReleaseAsync().ConfigureAwait(false);
         if (_isReleased || IsReplaced)
         {
@@ -131,7 +133,8 @@ public sealed class Lease : IAsyncDisposable
     internal void Protect(Func<Task> onClosing) => _onClosing = onClosing;
 
     /// <summary>
-    /// Fires <see cref="Lost"/> for a deliberate release, and waits up to a second for its callbacks.
+    /// Cancels the <see cref="Lost"/> token because the lease is being released on purpose. Waits up to a second for
+    /// the token's callbacks to finish.
     /// </summary>
     internal Task AnnounceReleaseAsync()
     {
@@ -142,14 +145,18 @@ public sealed class Lease : IAsyncDisposable
     }
 
     /// <summary>
-    /// Fires <see cref="Lost"/> at once. Its callbacks run on a separate thread, and are not awaited.
+    /// Cancels the <see cref="Lost"/> token before returning. The token's callbacks run on a separate thread, and this
+    /// method does not wait for them.
     /// </summary>
     internal void Lose(string reason) => _ = StartLosingAsync(reason);
 
-    /// <summary>Fires <see cref="Lost"/>, and waits up to a second for its callbacks and linked tokens.</summary>
+    /// <summary>
+    /// Cancels the <see cref="Lost"/> token. Waits up to a second for its callbacks to finish and for tokens linked to
+    /// it to be cancelled.
+    /// </summary>
     internal Task LoseAsync(string reason) => WaitForCallbacksAsync(StartLosingAsync(reason));
 
-    /// <summary>Fires <see cref="Lost"/>, and runs its callbacks on this thread.</summary>
+    /// <summary>Cancels the <see cref="Lost"/> token, and runs its callbacks on the calling thread.</summary>
     internal void LoseOnThisThread(string reason)
     {
         if (IsOver)
@@ -170,9 +177,8 @@ public sealed class Lease : IAsyncDisposable
         }
     }
 
-    /// <param name="askedAt">
-    /// When the renewal was sent. It is ignored if a renewal that was sent later has already been confirmed.
-    /// </param>
+    /// <summary>Records a confirmed renewal, unless a renewal that was sent later has already been confirmed.</summary>
+    /// <param name="askedAt">The time at which the renewal request was sent.</param>
     internal void OnRenewed(long askedAt)
     {
         for (var known = Volatile.Read(ref _renewedAt); known < askedAt; known = Volatile.Read(ref _renewedAt))
@@ -198,7 +204,8 @@ public sealed class Lease : IAsyncDisposable
             () => LoseOnThisThread(reason), CancellationToken.None, TaskCreationOptions.LongRunning,
             TaskScheduler.Default);
 
-        // Wait until the token is cancelled. This cannot block on a callback, because callbacks run only afterwards.
+        // Wait until the other thread has cancelled the Lost token. A slow callback cannot block this wait, because the
+        // token counts as cancelled before its callbacks run.
         SpinWait.SpinUntil(() => IsOver || losing.IsCompleted);
         return losing;
     }
@@ -236,7 +243,7 @@ public sealed class Lease : IAsyncDisposable
             var left = Left;
             if (stop.IsCancellationRequested || left <= TimeSpan.Zero)
             {
-                return; // The deadline timer reports the loss.
+                return; // If the lease has run out, the deadline timer cancels the Lost token.
             }
 
             pause = await RenewOnceAsync(left, stop).ConfigureAwait(false)
@@ -245,7 +252,10 @@ public sealed class Lease : IAsyncDisposable
         }
     }
 
-    /// <returns>False if an immediate retry may help.</returns>
+    /// <returns>
+    /// True if the next renewal should wait for the normal interval: the lease was renewed, or access was denied. False
+    /// if the renewal failed in another way.
+    /// </returns>
     private async Task<bool> RenewOnceAsync(TimeSpan left, CancellationToken stop)
     {
         var asked = _invoker.Time.GetTimestamp();

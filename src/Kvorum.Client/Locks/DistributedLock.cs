@@ -26,11 +26,13 @@ public sealed class DistributedLock
     private readonly LockQueue _queue;
 
     /// <param name="name">
-    /// Holders and waiters have keys below <c>NAME/</c>, whose values name their account, host and process.
+    /// The lock's name. The holder and each waiter have a key under <c>NAME/</c>, whose value identifies their account,
+    /// host and process.
     /// </param>
     /// <param name="ttl">
-    /// How long a failed holder keeps the lock. A live holder survives a pause or disconnection of about two thirds of
-    /// this. Default <see cref="DefaultTtl"/>; rounded up to whole seconds.
+    /// How long the lock stays held after its holder crashes or is disconnected. A holder keeps the lock through a
+    /// pause or disconnection of up to about two thirds of this time. It is rounded up to whole seconds, and defaults
+    /// to <see cref="DefaultTtl"/>.
     /// </param>
     public DistributedLock(KvorumClient client, string name, TimeSpan? ttl = null)
     {
@@ -41,7 +43,10 @@ public sealed class DistributedLock
         _queue = new LockQueue(client, name, ttl ?? DefaultTtl, holdersMax: 1);
     }
 
-    /// <summary>10 s, which outlasts a leader election and a long process pause.</summary>
+    /// <summary>
+    /// The default TTL of the lock's lease: 10 s. That is long enough to survive a leader election or a long process
+    /// pause.
+    /// </summary>
     public static TimeSpan DefaultTtl { get; } = TimeSpan.FromSeconds(10);
 
     internal Action<KeyValue> OnWaiting
@@ -50,22 +55,26 @@ public sealed class DistributedLock
     }
 
     /// <summary>
-    /// Waits without a time limit and acquires the lock. Cancelling leaves the queue. A waiter that is paused or
-    /// disconnected for longer than the time to live queues again. An outage does not end the wait.
+    /// Acquires the lock, waiting without a time limit. Cancelling the call removes the caller from the queue of
+    /// waiters. A waiter that is paused or disconnected for longer than the TTL loses its place and rejoins the queue.
+    /// The wait continues through a cluster outage.
     /// </summary>
     public async Task<HeldLock> AcquireAsync(CancellationToken cancel = default) =>
         // An infinite wait never returns null.
         (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false))!;
 
     /// <summary>
-    /// Tries to acquire the lock within <paramref name="wait"/>. Zero acquires it only if it is free.
+    /// Tries to acquire the lock within <paramref name="wait"/>. With a wait of zero, acquires the lock only if it is
+    /// free.
     /// </summary>
     /// <returns>The held lock, or null on timeout.</returns>
     /// <remarks>
-    /// The wait ends on time even during an outage, except that each request gets at least a second. With a zero wait,
-    /// the client's timeout applies to each request.
+    /// The time limit applies even during a cluster outage, but each request to the cluster is allowed at least one
+    /// second. With a wait of zero, each request is limited by the client's timeout instead.
     /// </remarks>
-    /// <exception cref="KvorumUnavailableException">The time ran out in an outage; nothing is held.</exception>
+    /// <exception cref="KvorumUnavailableException">
+    /// The time ran out while the cluster was unavailable. The lock is not held.
+    /// </exception>
     public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>
         await _queue.AcquireAsync(value: null, wait, cancel).ConfigureAwait(false) is { } ownerKey
             ? new HeldLock(_client, ownerKey)

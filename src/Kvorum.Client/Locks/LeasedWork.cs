@@ -1,11 +1,13 @@
 namespace Kvorum.Client;
 
-/// <summary>Runs work on a lease, and restarts it on a new lease if that one is lost.</summary>
+/// <summary>
+/// Grants a lease and runs a function that uses it. If the lease is lost, runs the function again with a new lease.
+/// </summary>
 internal static class LeasedWork
 {
     /// <param name="work">
-    /// Its token fires when the caller cancels or the lease ends. Its result takes ownership of the lease; if the
-    /// result is null, the lease is revoked.
+    /// The function to run. Its cancellation token is cancelled when the caller cancels or the lease ends. The object
+    /// that it returns takes ownership of the lease. If it returns null, the lease is revoked.
     /// </param>
     /// <param name="limit">Limits how long the work is retried during outages; null for no limit.</param>
     /// <exception cref="KvorumUnavailableException">
@@ -67,8 +69,8 @@ internal static class LeasedWork
             {
                 if (done is null)
                 {
-                    // Revoking deletes the lease's keys, including one whose put had an unknown outcome. After the
-                    // grace period, the revocation continues in the background.
+                    // Revoke the lease. This deletes its keys, including any key from a put whose outcome is unknown.
+                    // Wait for the revocation only for the grace period; after that, it continues in the background.
                     var grace = isUnreachable && options.WaitsThroughOutages ? TimeSpan.Zero : options.WaitGrace;
                     await lease.DisposeAsync().AsTask().WaitAsync(grace, options.Time, limit?.GivenUp ?? default)
                         .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -78,7 +80,8 @@ internal static class LeasedWork
     }
 
     /// <param name="former">
-    /// The previous lease. It is revoked first, because otherwise the caller could queue behind its own old key.
+    /// The previous lease, if any. It is revoked before the new lease is granted. Otherwise the caller could wait for a
+    /// lock behind its own key from the previous lease.
     /// </param>
     private static async Task<Lease> GrantAsync(
         KvorumClient client, TimeSpan ttl, Lease? former, WaitLimit? limit, CancellationToken cancel)
@@ -102,8 +105,8 @@ internal static class LeasedWork
     }
 
     /// <summary>
-    /// Converts an unknown outcome to an exception that is safe to retry. That is correct here, because any key that
-    /// was written is deleted with its lease.
+    /// Converts an unknown-outcome exception to one that tells the caller that a retry is safe. A retry is safe here
+    /// because any key that the work did write is deleted along with its lease.
     /// </summary>
     private static KvorumUnavailableException Unavailable(KvorumOutcomeUnknownException e) =>
         new("No endpoint confirmed the request in time; nothing is held, and it is safe to retry.", e)

@@ -1,11 +1,13 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// Overloads for collections that take the cancellation token positionally, or as <c>cancellationToken</c>.
+/// Overloads of the collections' methods that accept the cancellation token as a positional argument, or as an argument
+/// named <c>cancellationToken</c>.
 /// </summary>
 /// <remarks>
-/// The original methods name the token <c>cancel</c>, and some have optional parameters before it. These overloads use
-/// an <c>in</c> parameter, so that overload resolution still prefers any other method that matches.
+/// The collections' own methods name the token <c>cancel</c>, and some have optional parameters before it. These
+/// overloads declare the token as an <c>in</c> parameter, so that overload resolution still prefers any other method
+/// that matches.
 /// </remarks>
 public static class CollectionTokenOverloads
 {

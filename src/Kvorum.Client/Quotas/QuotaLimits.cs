@@ -1,31 +1,40 @@
 namespace Kvorum.Client;
 
-/// <summary>The limits of the keys that start with a prefix. Null is no limit, and 0 allows nothing.</summary>
+/// <summary>
+/// The quota limits for the keys that start with a prefix. A null property means no limit; 0 means that none of that
+/// resource may be used.
+/// </summary>
 public sealed record PrefixLimits
 {
     /// <summary>The total size of the keys and their current values. History does not count.</summary>
     public long? Bytes { get; init; }
 
-    /// <summary>The number of keys.</summary>
+    /// <summary>The maximum number of keys with the prefix.</summary>
     public long? Keys { get; init; }
 }
 
-/// <summary>The limits of a user. Null inherits the default quota's limit, and 0 allows nothing.</summary>
+/// <summary>
+/// The quota limits of one user. A null property means that the default quota's limit applies; 0 means that the user
+/// may not use that resource at all.
+/// </summary>
 public sealed record UserLimits
 {
-    /// <summary>Leases in the cluster.</summary>
+    /// <summary>The maximum number of leases that the user may own across the cluster.</summary>
     public long? Leases { get; init; }
 
-    /// <summary>Watchers on each node.</summary>
+    /// <summary>The maximum number of watchers that the user may have on each node.</summary>
     public long? Watchers { get; init; }
 
-    /// <summary>Requests per second on each node.</summary>
+    /// <summary>The maximum number of requests per second that the user may send to each node.</summary>
     public long? RequestsPerSecond { get; init; }
 
-    /// <summary>The work that one writing transaction may do, measured in keys and KiB examined.</summary>
+    /// <summary>
+    /// The maximum cost of one transaction that writes. The cost is the number of keys plus the number of KiB that the
+    /// transaction examines.
+    /// </summary>
     /// <remarks>
-    /// Without a quota, the limit is 5,000,000, or eight times the work of the transaction's largest range if that is
-    /// more.
+    /// If no quota sets it, the limit is 5,000,000 or eight times the cost of the transaction's largest range,
+    /// whichever is greater.
     /// </remarks>
     public long? Work { get; init; }
 }

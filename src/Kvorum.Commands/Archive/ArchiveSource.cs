@@ -101,11 +101,14 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     }
 
     /// <summary>
-    /// Finds the restorable period that covers a point in time. To save requests, it first lists only the log files
-    /// after the preceding full backup. If that log is incomplete or the choice is ambiguous, it lists all files, so
-    /// that the error can name the cause and the nearest restorable points.
+    /// Finds the restorable period of the archive that contains a point in time. To save requests, the method first
+    /// lists only the log files written after the last full backup before that point. If some of those files are
+    /// missing, or the period is ambiguous, it lists all files, so that the error can give the cause and the nearest
+    /// restorable points.
     /// </summary>
-    /// <param name="choose">Selects the period from the scanned timelines; usually <see cref="Find"/>.</param>
+    /// <param name="choose">
+    /// A function that selects the period from the listed files; usually <see cref="Find"/>.
+    /// </param>
     public Period Locate(
         PointInTime moment, Func<IReadOnlyList<Survey>, PointInTime, Period> choose, CancellationToken cancel)
     {
@@ -126,7 +129,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     }
 
     /// <exception cref="ArchiveException">
-    /// No period covers the point in time, or several timelines could be meant.
+    /// The archive cannot restore that point in time, or more than one of its timelines matches.
     /// </exception>
     public static Period Find(IReadOnlyList<Survey> surveys, PointInTime moment)
     {
@@ -164,8 +167,8 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         .Max(file => file?.Revision) ?? 0;
 
     /// <summary>
-    /// Describes the files that are missing from a timeline, based on the names of the others. Gaps, where changes were
-    /// never archived, are not reported as problems.
+    /// Describes the files that are missing from an archive timeline, as deduced from the names of the remaining files.
+    /// A gap caused by changes that were never archived is not reported, because no file was lost.
     /// </summary>
     public static IEnumerable<string> ProblemsOf(Survey survey)
     {

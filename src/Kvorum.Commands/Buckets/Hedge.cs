@@ -9,9 +9,10 @@ namespace Kvorum.Commands.Buckets;
 internal sealed class Hedge(CancellationToken limit)
 {
     /// <summary>
-    /// The time without progress after which a request is repeated. With the default archive interval, one lost request
-    /// then delays the archiving of a change by less than 2 s. The value must be under 1 s: after that time, an upload
-    /// stops waiting for "100 Continue" and sends its body, which looks like progress.
+    /// How long a request may make no progress before it is sent again. With this value and the default archive
+    /// interval, one lost request delays the archiving of a change by less than 2 s. The value must stay under 1 s.
+    /// After 1 s, an upload stops waiting for "100 Continue" and sends its body anyway, which would be mistaken for
+    /// progress.
     /// </summary>
     private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(800);
 
@@ -23,7 +24,10 @@ internal sealed class Hedge(CancellationToken limit)
     /// <summary>Records that bytes were sent or received.</summary>
     public void OnProgress() => Volatile.Write(ref _movedAt, TimeProvider.System.GetTimestamp());
 
-    /// <param name="attempt">Starts one attempt. The caller must cancel any that are still running afterwards.</param>
+    /// <param name="attempt">
+    /// A function that starts one attempt. After this method returns, the caller must cancel any attempts that are
+    /// still running.
+    /// </param>
     public async Task<T> RunAsync<T>(Func<Task<T>> attempt, int attemptsMax)
     {
         OnProgress();
@@ -44,7 +48,8 @@ internal sealed class Hedge(CancellationToken limit)
             Task ended = Task.WhenAny(running).WaitAsync(pause, limit);
             await ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-            // Ignore most failures of a repeated attempt: a server may refuse it just because the first still runs.
+            // Ignore most failures of the second and later attempts. A server may refuse a duplicate request just
+            // because the first attempt is still running.
             running.RemoveAll(task => task != first
                 && task.Exception?.InnerException is not (null or FileNotFoundException or DeleteRefusedException));
             if (running.Find(task => task.IsCompleted) is { } outcome)

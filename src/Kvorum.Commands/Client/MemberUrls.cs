@@ -35,9 +35,9 @@ internal static class MemberUrls
         var safest = options.SafeAmong(urls);
         var first = await AskAtOnceAsync(safest, ask, isSuccess, cancel).ConfigureAwait(false);
 
-        // If the preferred URLs fail, try the rest: a running member that is not at its loopback URL is in another
-        // container. If the member may be down, try only https URLs, because on the host a container's name can resolve
-        // to an unrelated machine.
+        // If the preferred URLs fail, try the member's other URLs. A member that is running but does not respond at its
+        // loopback URL is in another container. If the member may be down, try only its https URLs: outside the
+        // container network, the container's host name can resolve to an unrelated machine.
         Uri[] others = [.. urls.Except(safest).Where(url => member.IsConnected || url.Scheme == Uri.UriSchemeHttps)];
         if (isSuccess(first) || options.SafeAmong(others) is not [_, ..] rest)
         {

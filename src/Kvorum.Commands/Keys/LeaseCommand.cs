@@ -158,8 +158,8 @@ internal static class LeaseCommand
         new(ExitCode.NotFound, $"Lease {LeaseText.Of(id)} was not found; it may have expired.");
 
     /// <summary>
-    /// Finds the user who owns a lease by querying the lock listing, because etcd's lease API does not report the
-    /// owner.
+    /// Finds the user who owns a lease by asking the cluster for its list of locks. etcd's lease API does not report a
+    /// lease's owner.
     /// </summary>
     /// <returns>Null unless the lease belongs to a lock and the first endpoint responds promptly.</returns>
     private static async Task<string?> UserOfAsync(KvorumClient cluster, LeaseState lease, CancellationToken cancel)

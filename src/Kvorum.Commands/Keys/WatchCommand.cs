@@ -34,7 +34,8 @@ internal static class WatchCommand
             var range = KeyCalls.RangeOf(parsed.GetRequiredValue(key), parsed.GetValue(prefix));
             using var cluster = await client.OpenAllAsync(parsed, stop).ConfigureAwait(false);
 
-            // This read fails if the cluster is unreachable, whereas the watch would retry forever.
+            // Read the current revision first, so that the command fails if the cluster is unreachable. The watch
+            // itself would retry forever.
             var next = await NextRevisionAsync(cluster, range, stop).ConfigureAwait(false);
             var start = parsed.GetValue(from) ?? next;
             var options = new WatchOptions { FromRevision = start, WithPrevious = parsed.GetValue(previous) };
@@ -103,8 +104,8 @@ internal static class WatchCommand
     }
 
     /// <summary>
-    /// Explains why endpoints are unreachable. It uses a new client, because a client diagnoses only endpoints that
-    /// have never responded.
+    /// Finds out why the endpoints are unreachable. Creates a new client for this, because a client diagnoses a
+    /// connection failure only if the endpoint has never responded to that client.
     /// </summary>
     private static async Task<string[]> FindCausesAsync(KvorumClientOptions options, CancellationToken cancel)
     {

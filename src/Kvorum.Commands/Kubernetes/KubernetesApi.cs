@@ -11,9 +11,9 @@ internal sealed class KubernetesApi : IDisposable
     private const int ResponseBytesMax = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Part of the error message when Kubernetes refuses an eviction because several disruption budgets cover the pod.
-    /// The text must be matched, because the response is a 500 without a reason code
-    /// (pkg/registry/core/pod/storage/eviction.go).
+    /// A phrase from the error that Kubernetes returns when it refuses an eviction because several disruption budgets
+    /// cover the pod. That error can be recognized only by its text, because the response is a 500 without a reason
+    /// code (pkg/registry/core/pod/storage/eviction.go).
     /// </summary>
     private const string SeveralBudgets = "more than one PodDisruptionBudget";
 
@@ -62,8 +62,8 @@ internal sealed class KubernetesApi : IDisposable
     }
 
     /// <summary>
-    /// Removes this program from the StatefulSet's managed fields, if it is listed. Kubernetes makes it the manager of
-    /// the update strategy whenever it changes that field.
+    /// Removes this program's entry, if there is one, from the StatefulSet's <c>managedFields</c>. Kubernetes adds such
+    /// an entry, naming this program as the field manager, whenever this program changes the update strategy.
     /// </summary>
     public Task DisownAsync(JsonNode set, CancellationToken cancel) => UpdateStrategy.Disowned(set) is { } fields
         ? ReplaceAsync(set, "/metadata/managedFields", fields, cancel)
@@ -95,8 +95,9 @@ internal sealed class KubernetesApi : IDisposable
         }
         catch (HttpRequestException error) when (error.Message.Contains(SeveralBudgets, StringComparison.Ordinal))
         {
-            // Delete the pod instead. A drain cannot evict such a pod either, and Kubernetes' own rolling update also
-            // ignores disruption budgets.
+            // Kubernetes refuses to evict a pod that has several disruption budgets, so delete the pod instead.
+            // 'kubectl drain' cannot evict such a pod either, and Kubernetes' own rolling update also ignores
+            // disruption budgets.
             await DeleteAsync(pod, cancel).ConfigureAwait(false);
         }
     }
@@ -112,8 +113,9 @@ internal sealed class KubernetesApi : IDisposable
     private string PodPath(string name) => $"/api/v1/namespaces/{_namespace}/pods/{name}";
 
     /// <summary>
-    /// Replaces a field of the StatefulSet, provided that its spec is unchanged. The patch tests the generation instead
-    /// of the resourceVersion, which also changes with every status update.
+    /// Replaces a field of the StatefulSet, provided that its spec has not changed since it was read. The patch detects
+    /// a change by testing <c>metadata.generation</c>. It does not test <c>resourceVersion</c>, because that also
+    /// changes with every status update.
     /// </summary>
     private Task<JsonNode?> ReplaceAsync(JsonNode set, string field, JsonNode value, CancellationToken cancel)
     {

@@ -27,7 +27,8 @@ internal static class ChangeText
     public static string Number(ulong number) => number.ToString("N0", CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Formats a node's response, with its membership replaced by <paramref name="membersAfter"/> if that is given.
+    /// Formats a node's response to a membership change as JSON. If <paramref name="membersAfter"/> is given, its
+    /// fields replace the membership fields of the response.
     /// </summary>
     public static string Json(byte[] response, byte[]? membersAfter = null)
     {

@@ -19,7 +19,8 @@ internal static class StartLine
         var own = MemberCalls.UrlText(peerUrl);
         var others = report.Members.Where(member => member.Name != name).ToArray();
 
-        // A replaced member may have the same address, which --initial-cluster must not list twice.
+        // Omit a member that has the new node's address, as the member being replaced may. --initial-cluster must not
+        // list an address twice.
         var members = others.Where(member => member.PeerUrl is { } url && new Uri(url).Authority != peerUrl.Authority)
             .Select(member => $"{member.Name}={member.PeerUrl}")
             .Append($"{name}={own}");

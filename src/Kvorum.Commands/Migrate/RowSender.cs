@@ -18,7 +18,7 @@ internal sealed class RowSender(MigrationTarget target, long after, Cancellation
     /// <summary>The revision of the last row added.</summary>
     public long Revision { get; private set; } = after;
 
-    /// <summary>The request for the most recently sent batch.</summary>
+    /// <summary>A task that completes when the request carrying the most recent batch of rows has finished.</summary>
     public Task Sending { get; private set; } = Task.CompletedTask;
 
     /// <summary>Whether <see cref="SendAsync"/> has rows to send or a failure to report.</summary>
@@ -45,7 +45,10 @@ internal sealed class RowSender(MigrationTarget target, long after, Cancellation
         Revision = row.ModRevision;
     }
 
-    /// <summary>Waits for the previous batch, then starts sending what was added. Call it between revisions.</summary>
+    /// <summary>
+    /// Waits for the previous batch to be applied, then starts sending the rows added since. Call it only after all
+    /// rows of a revision have been added.
+    /// </summary>
     public async Task SendAsync()
     {
         await Sending.ConfigureAwait(false);

@@ -7,7 +7,8 @@ namespace Kvorum.Commands.Serve;
 
 /// <summary>Runs 'serve' under the service control manager of Windows.</summary>
 /// <param name="serve">
-/// Runs the node and returns the exit code. Its argument completes, with the reason, when the node must stop.
+/// A function that runs the node and returns the exit code. It receives a task that completes when the node must stop,
+/// and whose result is the reason for stopping.
 /// </param>
 [SupportedOSPlatform("windows")]
 internal sealed class WindowsService(Func<Task<string>, Task<int>> serve) : ServiceBase
@@ -42,12 +43,13 @@ internal sealed class WindowsService(Func<Task<string>, Task<int>> serve) : Serv
     }
 
     /// <summary>
-    /// Writes an error to the Windows event log. A service has no stderr, and invalid settings may name no log file.
+    /// Writes an error to the Windows event log. A service has no stderr, and if its settings are invalid, there may be
+    /// no log file to write to.
     /// </summary>
     private static void Report(string message)
     {
-        // Use a source that exists wherever .NET does, because registering one needs an administrator. Event id 1000
-        // shows the text verbatim.
+        // Log under the ".NET Runtime" event source, which exists wherever .NET is installed. Registering a new source
+        // would need administrator rights. With event id 1000, the event log shows the message verbatim.
         using var log = new EventLog("Application") { Source = ".NET Runtime" };
         log.WriteEntry(message, EventLogEntryType.Error, 1000);
     }
@@ -68,8 +70,8 @@ internal sealed class WindowsService(Func<Task<string>, Task<int>> serve) : Serv
         }
         finally
         {
-            // If no stop was requested, exit without reporting a clean stop, so that the service manager applies its
-            // recovery actions.
+            // If the node ended although no stop was requested, exit the process without reporting a clean stop. The
+            // service manager then treats it as a failure and runs its recovery actions.
             if (!_stop.Task.IsCompleted)
             {
                 Environment.Exit(ExitCode);

@@ -10,9 +10,9 @@ namespace Kvorum.Commands.Shell;
 internal readonly record struct CommandWord(string Text, int Start, int End, bool IsQuoted);
 
 /// <summary>
-/// A shell line split into words. White space separates words, except inside quotes or brackets that open a word. A
-/// word that starts with a bracket is treated as JSON and kept verbatim. A quote inside a word, as in it's, is an
-/// ordinary character.
+/// A shell line split into words. White space separates words. If a word starts with a quote or bracket, white space
+/// inside the quotes or brackets does not end it. A word that starts with a bracket is treated as JSON and kept
+/// verbatim. A quote in the middle of a word, as in <c>it's</c>, is an ordinary character.
 /// </summary>
 /// <param name="Problem">The syntax error to show to the user; null if there is none.</param>
 internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Problem)

@@ -5,9 +5,10 @@ using Kvorum.Client;
 namespace Kvorum.Commands.Undo;
 
 /// <summary>
-/// Finds the items of lists and queues that an undo would leave out of order. Items are ordered by revision, so a
-/// recreated item goes to the end, and all items that followed it must be rewritten (moved) too. Only keys that look
-/// like such items are moved, because watchers see each move.
+/// Finds the list and queue items that an undo would leave out of order. Items are ordered by revision, so an item that
+/// the undo recreates goes to the end. To restore the order, all items that used to follow it must be rewritten too,
+/// which moves them behind it. Watchers see each rewrite, so only keys that look like list or queue items are
+/// rewritten.
 /// </summary>
 internal sealed partial class ItemOrder
 {
@@ -16,7 +17,10 @@ internal sealed partial class ItemOrder
     /// </summary>
     private readonly Dictionary<Bytes, List<(ListPosition Then, ListPosition? Now)>> _items = [];
 
-    /// <summary>For each collection, the past position of the first item that must be recreated or moved.</summary>
+    /// <summary>
+    /// For each collection, the first item that the undo must recreate or move to restore the original order. The item
+    /// is identified by its position at the revision being restored.
+    /// </summary>
     private readonly Dictionary<Bytes, ListPosition> _firstDisplaced = [];
 
     /// <summary>
@@ -25,15 +29,15 @@ internal sealed partial class ItemOrder
     public static bool IsOfEtcd(Bytes key) => EtcdItem().IsMatch(NameOf(key));
 
     /// <summary>
-    /// Returns an item's position. etcd's queue orders by modification revision; everything else, including locks,
-    /// orders by creation.
+    /// Returns an item's sort position in its collection. Items of etcd's Queue recipe are ordered by mod revision. All
+    /// other items, including lock waiters, are ordered by creation.
     /// </summary>
     public static ListPosition ListPositionOf(KeyValue item) =>
         IsOfEtcd(item.Key) ? new(item.ModRevision, 0) : ItemKeys.PositionOf(item);
 
     /// <summary>
-    /// Returns a Kvorum item's index among the items created in the same revision, which is encoded in its key. Returns
-    /// 0 for other keys.
+    /// Parses, from the key of a Kvorum collection item, the item's index among the items created in the same revision.
+    /// Returns 0 for any other key.
     /// </summary>
     public static int IndexOf(Bytes key)
     {
@@ -66,8 +70,8 @@ internal sealed partial class ItemOrder
             _items[collection.ToArray()] = items;
         }
 
-        // For keys that look like etcd queue items, keep the past position, so that only a missing key causes moves.
-        // Such keys may just be ordinary numeric ids.
+        // Treat an existing key that looks like an etcd queue item as still being at its past position. The key may
+        // just be an ordinary numeric id, so other items are moved only if it is missing, not if it was modified.
         items.Add((ListPositionOf(then), now is null ? null : ListPositionOf(IsOfEtcd(then.Key) ? then : now)));
     }
 

@@ -33,8 +33,8 @@ internal sealed class NodeStatus(IEnumerable<LocalNode> endpoints, LocalAccess a
             return new NodeReport { Endpoint = url, Problem = attempt.Problem };
         }
 
-        // The refusal does not prove that authentication is enabled, because a node with --await-auth also refuses
-        // requests before that. So query the authentication status.
+        // Ask whether authentication is enabled. The refused request does not prove that it is, because a node started
+        // with --await-auth also refuses requests until authentication is enabled.
         if (!access.NeedsLogin
             && (await GetAsync("/v1/auth").ConfigureAwait(false)).Response is { IsSuccess: true } auth
             && JsonNode.Parse(auth.Body)?["enabled"]?.GetValue<bool>() == true)

@@ -1,14 +1,15 @@
 namespace Kvorum.Client;
 
-/// <content>Batches the pending operations of all queues, with one transaction in flight at a time.</content>
+/// <content>Sends the pending operations of all of the session's lock queues, batched into transactions. Only one
+/// transaction is in flight at a time.</content>
 internal sealed partial class LockSession
 {
     /// <summary>The default of --max-txn-ops.</summary>
     private const int StepsMax = 128;
 
     /// <summary>
-    /// The step limit for a queue that is retried alone: a delete, a put and a list. It also fits a lowered
-    /// --max-txn-ops.
+    /// The maximum number of steps when one lock queue's operations are retried in a transaction of their own: a
+    /// delete, a put and a range read. Such a small transaction is also accepted by a cluster with a low --max-txn-ops.
     /// </summary>
     private const int IsolatedStepsMax = 3;
 
@@ -16,7 +17,8 @@ internal sealed partial class LockSession
     private bool _isSending;
 
     /// <summary>
-    /// Schedules a queue that has work, or removes an empty one. Call it under the lock after every change of a queue.
+    /// Schedules a lock queue for sending if it has pending operations, or removes the queue from the session if it is
+    /// empty. Call it after every change to a queue, while holding <c>_gate</c>.
     /// </summary>
     private void Schedule(TicketQueue queue)
     {
@@ -33,8 +35,8 @@ internal sealed partial class LockSession
             {
                 _isSending = true;
 
-                // Unlike Detach, this does not suppress tracing, because these requests are the application's own
-                // acquisitions and releases.
+                // Queue the work directly instead of calling Detach, which suppresses tracing. These requests should be
+                // traced, because they are the application's own lock acquisitions and releases.
                 ThreadPool.UnsafeQueueUserWorkItem(static self => _ = self.SendAllAsync(), this, preferLocal: false);
             }
         }
@@ -99,8 +101,8 @@ internal sealed partial class LockSession
             new Transaction().If(fence).Then([.. steps])).ConfigureAwait(false);
         if (lease.Left == TimeSpan.Zero)
         {
-            // Treat an expired lease as lost at once. The response can arrive before Lost fires, if this process was
-            // paused or the cluster was restored.
+            // The lease's TTL has run out, so treat it as lost now instead of waiting for its Lost token. The response
+            // can arrive before that token is cancelled, if this process was paused or the cluster was restored.
             Lose(lease);
         }
 
@@ -136,7 +138,8 @@ internal sealed partial class LockSession
     }
 
     /// <param name="batch">
-    /// The queues in the failed transaction; empty if granting the lease or writing the fence key failed.
+    /// The lock queues whose steps were in the failed transaction. It is empty if the failure occurred earlier, while
+    /// granting the lease or writing the key that guards the session's transactions.
     /// </param>
     private void OnFailed(List<TicketQueue> batch, Exception failure)
     {

@@ -38,7 +38,9 @@ internal static class History
             + (unknown.Count == 0 ? "" : Trial.Text($", of which {effective} took effect")));
     }
 
-    /// <param name="found">The items that each node holds locally, in order.</param>
+    /// <param name="found">
+    /// For each node's name, the written values found in that node's local copy of the data, in order.
+    /// </param>
     public static IEnumerable<Expectation> Judge(
         IReadOnlyList<TestWrite> writes, IReadOnlyDictionary<string, string[]> found)
     {

@@ -4,7 +4,10 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>Turns a failing seed into a replay command, a shrunk scenario file and a history page.</summary>
+/// <summary>
+/// Produces what is needed to debug a failing simulation seed: a command that replays it, a minimized scenario file,
+/// and an HTML page that shows its history of operations.
+/// </summary>
 /// <param name="directory">Where the files go.</param>
 /// <param name="workers">The number of parallel runs during shrinking.</param>
 /// <param name="scenario">Name or file of the scenario that ran instead of a seed.</param>
@@ -12,7 +15,7 @@ namespace Kvorum.Harness.Sim;
 internal sealed class Investigation(
     string directory, bool isShrinking, int workers, string? scenario = null, string replayOptions = "")
 {
-    /// <summary>The time limit for shrinking.</summary>
+    /// <summary>The time limit for shrinking a failing simulation to a smaller one that still fails.</summary>
     private static readonly TimeSpan ShrinkMax = TimeSpan.FromMinutes(1);
 
     public Finding Make(SimResult failure, CancellationToken cancel)
@@ -47,7 +50,10 @@ internal sealed class Investigation(
     private string Replay(string seed) =>
         scenario is null ? $"kvorum sim --seed {seed}{replayOptions}" : $"kvorum sim --scenario {scenario}";
 
-    /// <summary>Returns the failing history check's verdict, or wraps a violated invariant in one.</summary>
+    /// <summary>
+    /// Returns the verdict of the first history checker that failed. If none failed, builds a verdict from the violated
+    /// invariant.
+    /// </summary>
     private static Verdict VerdictOf(SimResult result)
     {
         var violation = result.Violation!;

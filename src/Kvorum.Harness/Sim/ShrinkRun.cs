@@ -6,13 +6,14 @@ using Kvorum.Simulator;
 namespace Kvorum.Harness.Sim;
 
 /// <summary>
-/// Shrinks the first failing seed of each seeded bug, and reports the resulting size and the time taken.
+/// For each seeded (deliberately injected) bug, finds the first simulation seed that fails, and shrinks its plan to a
+/// smaller one that still fails. Reports the resulting size and the time taken.
 /// </summary>
 /// <param name="seed">The first seed to try for each bug.</param>
 /// <param name="directory">The directory for the shrunk scenarios; null to write none.</param>
 /// <param name="mustPassWithoutMutant">
-/// Whether to accept only plans that pass without the bug. Runs are then serial, because the active bug is
-/// process-wide.
+/// Whether to accept only plans that pass when the bug is disabled. If so, simulations run one at a time, because
+/// enabling a bug affects the whole process.
 /// </param>
 internal sealed class ShrinkRun(
     ulong seed, int workers, TimeSpan timeMax, string? directory, bool mustPassWithoutMutant)
@@ -87,7 +88,8 @@ internal sealed class ShrinkRun(
     }
 
     /// <summary>
-    /// Runs a plan with the seeded bug, and keeps its violation only if the plan passes without the bug.
+    /// Runs a plan with the injected bug enabled. If the plan violates <paramref name="rule"/>, runs it again with the
+    /// bug disabled, and reports the violation only if that second run passes.
     /// </summary>
     private static SimResult RunBoth(Mutant mutant, string rule, SimPlan plan, long end)
     {

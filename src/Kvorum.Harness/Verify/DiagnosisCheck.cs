@@ -19,10 +19,16 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
     private NodeProbeResult[] _before = [];
     private IReadOnlyList<Finding> _findings = [];
 
-    /// <summary>How long the diagnosis of this round's fault took; null if it was not awaited.</summary>
+    /// <summary>
+    /// How long it took for the fault injected in this test round to be diagnosed; null if the test did not wait for a
+    /// diagnosis.
+    /// </summary>
     public TimeSpan? Delay { get; private set; }
 
-    /// <summary>Whether a fault with these codes has been diagnosed in this run.</summary>
+    /// <summary>
+    /// Whether this run has already confirmed the diagnosis of a fault with these expected finding codes. Only the
+    /// first code is compared.
+    /// </summary>
     public bool HasSeen(string[] codes) => _diagnosed.Contains(codes[0]);
 
     /// <summary>

@@ -3,7 +3,10 @@ using Kvorum.Client;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>Uses and checks leases and locks for the whole run. A slow machine cannot make a check fail.</summary>
+/// <summary>
+/// A workload that uses leases and locks throughout a test run, and checks their behaviour. The checks do not depend on
+/// timing, so a slow machine cannot make them fail.
+/// </summary>
 internal sealed class LeaseWorkload(KvorumClient client, RunStatistics statistics, CancellationToken cancel)
 {
     private static readonly TimeSpan ShortTtl = TimeSpan.FromSeconds(3);
@@ -15,8 +18,8 @@ internal sealed class LeaseWorkload(KvorumClient client, RunStatistics statistic
     public Task[] Start() => [RepeatAsync(ExpireLeaseAsync), RepeatAsync(ContendAsync), RepeatAsync(ContendAsync)];
 
     /// <summary>
-    /// Checks that a lock which is held across rounds, and its lease, have survived. Losing them is acceptable only if
-    /// the cluster had an outage.
+    /// Checks that the long-lived lock, which is held from one test round to the next, and its lease still exist.
+    /// Losing the lock is an anomaly unless the cluster had an outage.
     /// </summary>
     /// <returns>True if the lock was still held; false if a new lock had to be acquired.</returns>
     public async Task<bool> KeepLongLockAsync(TimeSpan roundStart)

@@ -49,7 +49,9 @@ internal static class VerifyCommand
         return command;
     }
 
-    /// <summary>Whether the sweep reached all expected coverage counters. Prints the missed ones.</summary>
+    /// <summary>
+    /// Whether the simulation runs together reached every expected coverage point. Prints the points that were missed.
+    /// </summary>
     private static bool HasSeenAll(SweepTotals totals)
     {
         var missed = ExpectedCoverage.MissedBy(totals);

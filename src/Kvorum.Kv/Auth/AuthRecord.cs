@@ -19,7 +19,8 @@ internal readonly record struct AuthRecord(byte[] Id, byte[] Content)
     public const int ContentBytesMax = AuthLimits.RoleBytesMax + 2;
 
     /// <summary>
-    /// Returns the records of a state sorted by id, so that each follows the records that it refers to.
+    /// Returns the records of an authentication state, sorted by id. In that order, each record comes after the records
+    /// that it refers to.
     /// </summary>
     public static IEnumerable<AuthRecord> All(AuthState state) =>
         state.Roles.Select(role => OfRole(role.Name, role)).Prepend(OfSettings(state))

@@ -20,13 +20,14 @@ public enum CompareOperator : byte
 }
 
 /// <summary>
-/// A condition on a key, or on every key of a range. A missing key has version, revisions and lease 0; comparing its
-/// value is false.
+/// A condition on a key, or on every key of a range. For a missing key, the version, revisions and lease are 0, and any
+/// comparison of the value is false.
 /// </summary>
 public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, CompareOperator Operator)
 {
     /// <summary>
-    /// The minimum encoded size. The decoder uses it to reject an impossible count before allocating.
+    /// The minimum encoded size of a comparison. The decoder uses it to reject, before allocating memory, a comparison
+    /// count that the remaining bytes could not hold.
     /// </summary>
     internal const int EncodedBytesMin = 2 + 2 + 2 + 4;
 
@@ -80,7 +81,7 @@ public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, Com
     }
 
     /// <param name="tally">
-    /// Counts the examined rows. If it exceeds its limit, the comparison stops and is false.
+    /// Counts the rows examined. If the count exceeds the tally's limit, evaluation stops and the method returns false.
     /// </param>
     internal bool Holds(KvState kv, ref WorkTally tally)
     {

@@ -1,12 +1,14 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// One operation in a transaction's branch. Exactly one property is set, and its command has no session of its own.
+/// One operation in a transaction's branch. Exactly one property is set. The operation's command carries no client
+/// session id; only the enclosing transaction can have one.
 /// </summary>
 public sealed record TxnOperation
 {
     /// <summary>
-    /// The minimum encoded size. The decoder uses it to reject an impossible count before allocating.
+    /// The minimum encoded size of an operation. The decoder uses it to reject, before allocating memory, an operation
+    /// count that the remaining bytes could not hold.
     /// </summary>
     internal const int EncodedBytesMin = 2 + 4;
 

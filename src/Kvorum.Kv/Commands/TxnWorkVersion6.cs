@@ -1,18 +1,22 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Measures a transaction's work by the rules of cluster version 6, whose logs must replay unchanged: one unit per key
-/// in the ranges of either branch, one per KiB of values that it may read, and a charge per range. Later versions use
+/// Calculates a transaction's cost by the rules of cluster version 6. These rules must not change, so that logs written
+/// at that version replay with the same results. The cost is one unit per key in the ranges of either branch, one unit
+/// per KiB of values that the transaction may read, and a fixed amount per range. Later versions use
 /// <see cref="TxnWork"/>.
 /// </summary>
 /// <remarks>
-/// Deleting a key is normally not charged, because each key that was put can be deleted only once. It is charged if the
-/// transaction also puts and prefix quotas exist: a quota can then refuse the transaction after the keys were scanned,
-/// so a client could repeat the scan indefinitely.
+/// Deleting a key normally costs nothing, because a key can be deleted only once for each time that it was put. Deletes
+/// do count if the transaction also contains a put and prefix quotas exist. A quota can then refuse the transaction
+/// after its keys have been scanned, so a client could make the node repeat the scan indefinitely.
 /// </remarks>
 internal struct TxnWorkVersion6
 {
-    /// <summary>A fixed charge per range for skipping its tombstones, whose number differs between replicas.</summary>
+    /// <summary>
+    /// The cost charged per range for skipping its tombstones. It is a fixed amount because the actual number of
+    /// tombstones differs between replicas.
+    /// </summary>
     private const int UnitsPerRange = 200;
 
     /// <summary>A transaction with at most this many operations, all on single keys, is not measured.</summary>
@@ -24,20 +28,25 @@ internal struct TxnWorkVersion6
     private bool _countsDeletes;
 
     /// <summary>
-    /// The view on which a local estimate is made; null when applying an entry. An estimate counts the tombstones that
-    /// it actually skips, instead of the fixed charge per range.
+    /// The engine view being read if this is only a local estimate of the cost; null if a log entry is being applied.
+    /// An estimate charges for the tombstones that its scans actually skip, instead of a fixed amount per range.
     /// </summary>
     private IEngineView? _estimatedOn;
 
     private long _storedUnits;
     private long _ranges;
 
-    /// <summary>The work counted so far. Counting stops soon after the limit is exceeded.</summary>
+    /// <summary>
+    /// The transaction's cost counted so far, in work units. Counting stops soon after the cost exceeds the limit.
+    /// </summary>
     public readonly long Units => _storedUnits + (_estimatedOn is null
         ? _ranges * UnitsPerRange
         : ((_estimatedOn as MemoryView)?.SkippedKeys ?? 0) / SkippedKeysPerUnit);
 
-    /// <summary>Whether a transaction needs measuring; otherwise its work is 0.</summary>
+    /// <summary>
+    /// Whether a transaction's cost must be calculated. A small transaction with no ranges and no nested transactions
+    /// always has a cost of 0.
+    /// </summary>
     public static bool IsMeasured(Txn txn) => txn.Compares.Count + txn.Then.Count + txn.Else.Count > FreeOperations
         || txn.Compares.Any(static compare => !compare.RangeEnd.IsEmpty)
         || txn.Any(static operation => operation is { Txn: not null } or { Range.RangeEnd.IsEmpty: false }
@@ -98,7 +107,8 @@ internal struct TxnWorkVersion6
         : range is { HasLimit: true, IsSorted: false } ? range.Limit
         : long.MaxValue;
 
-    /// <param name="values">How many of the rows have their values read.</param>
+    /// <summary>Adds the cost of accessing one key or range.</summary>
+    /// <param name="values">The maximum number of rows in the range whose values the operation reads.</param>
     private void Add(KvState kv, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, long values, long atRevision = 0)
     {
         _ranges += end.IsEmpty ? 0 : 1;

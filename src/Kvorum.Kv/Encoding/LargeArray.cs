@@ -6,9 +6,10 @@ namespace Kvorum;
 /// Allocates arrays that may be as large as a stored value. This file is compiled into each project that needs it.
 /// </summary>
 /// <remarks>
-/// It works around two problems under a heap limit. First, .NET 10 can refuse a large array while a third of the heap
-/// is free, because regions that held small objects stay committed until an aggressive collection returns them. Second,
-/// dead large arrays can fill the heap, so that a small allocation anywhere in the process fails.
+/// This class works around two problems that occur under a heap limit. First, .NET 10 can fail to allocate a large
+/// array although a third of the heap is free, because heap regions that held small objects stay committed until an
+/// aggressive collection releases them. Second, unreachable large arrays can fill the heap, and then a small allocation
+/// anywhere in the process fails.
 /// </remarks>
 internal static class LargeArray
 {
@@ -60,8 +61,8 @@ internal static class LargeArray
         var last = GC.GetGCMemoryInfo();
         LimitGarbage(length, last);
 
-        // Committed memory is known only as of the last collection. Assume that everything allocated since then has
-        // committed more, instead of reusing free space.
+        // The runtime reports committed memory only as of the last garbage collection. Assume the worst case: every
+        // allocation since then committed new memory, and none reused free space in the heap.
         var limit = last.TotalAvailableMemoryBytes;
         var used = GC.GetTotalMemory(forceFullCollection: false) + length;
         var space = limit - last.TotalCommittedBytes;
@@ -101,9 +102,10 @@ internal static class LargeArray
     }
 
     /// <summary>
-    /// Starts a background collection once the large arrays allocated since the last one exceed the size of generation
-    /// 2, which determines a collection's cost. On its own, the runtime lets dead large arrays pile up in proportion to
-    /// the live ones, and the live ones hold all of the memory engine's data.
+    /// Starts a background garbage collection once the large arrays allocated since the last full collection exceed the
+    /// size of generation 2. That size determines the cost of a collection. Left to itself, the runtime lets
+    /// unreachable large arrays accumulate in proportion to the live large arrays, which hold all of the memory
+    /// engine's data.
     /// </summary>
     private static void LimitGarbage(long length, GCMemoryInfo last)
     {

@@ -1,10 +1,12 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The sessions, leases and alarms that have changed but are not yet staged in the engine. It is used only with an
-/// engine that persists records.
+/// The sessions, leases and alarms that have changed but have not yet been written to the storage engine. Used only
+/// with an engine that stores these records on disk.
 /// </summary>
-/// <remarks>An item may be listed twice. That is harmless, because staging writes its current state.</remarks>
+/// <remarks>
+/// An item may be listed twice. That is harmless, because each write stores the item's current state.
+/// </remarks>
 internal sealed class ChangedRecords
 {
     public List<UInt128> Sessions { get; } = [];

@@ -3,7 +3,10 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>A view of a <see cref="MemoryEngine"/>, which pins one published state and copies nothing.</summary>
+/// <summary>
+/// A read-only, point-in-time view of a <see cref="MemoryEngine"/>. It keeps a reference to one version of the engine's
+/// state, and copies no data.
+/// </summary>
 internal sealed class MemoryView(PublishedState state) : IEngineView
 {
     private PublishedState? _state = state;
@@ -141,7 +144,8 @@ internal sealed class MemoryView(PublishedState state) : IEngineView
     public void Dispose() => Interlocked.Exchange(ref _state, null)?.Leave();
 
     /// <summary>
-    /// Whether a row survives compaction. At the compacted revision itself, only each key's last change does.
+    /// Whether a row is still visible after compaction. Rows after the compacted revision are visible. At the compacted
+    /// revision itself, only the last change to each key is visible.
     /// </summary>
     private static bool IsVisible(PublishedState open, ulong row)
     {

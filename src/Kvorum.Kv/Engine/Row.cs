@@ -7,8 +7,13 @@ public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
     private readonly DeltaChain? _chain;
     private readonly LazyValue? _lazy;
 
-    /// <summary>A row of an <see cref="IDeltaEngine"/>. Its value is assembled only if it is read.</summary>
-    /// <param name="stored">An encoded <see cref="ListDelta"/>, or the value if there is no chain.</param>
+    /// <summary>
+    /// Creates a row of an <see cref="IDeltaEngine"/>, which may store a list as the change from its previous version.
+    /// The full value is assembled only if it is read.
+    /// </summary>
+    /// <param name="stored">
+    /// An encoded <see cref="ListDelta"/>; or the full value, if <paramref name="chain"/> is null.
+    /// </param>
     public Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, RowHeader header, DeltaChain? chain)
         : this(key, stored, header) => _chain = chain;
 
@@ -27,13 +32,19 @@ public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
 
     public RowHeader Header { get; } = header;
 
-    /// <summary>Whether reading <see cref="Value"/> has to assemble a list.</summary>
+    /// <summary>
+    /// Whether the row stores only what was appended to a list, so that reading <see cref="Value"/> must assemble the
+    /// whole list from earlier versions of the key.
+    /// </summary>
     public bool IsDelta => _chain is not null;
 
     /// <summary>The row's stored delta; meaningful only if <see cref="IsDelta"/> is true.</summary>
     internal ListDelta Delta => new(_stored);
 
-    /// <summary>Whether this is a delta whose previous version is still visible after a compaction.</summary>
+    /// <summary>
+    /// Whether this row is a list delta that was written after the compacted revision. Compaction then keeps the
+    /// previous version, on which the delta builds.
+    /// </summary>
     internal bool IsDeltaAfter(long compactedRevision) => IsDelta && Header.Mod.Main > compactedRevision;
 
     public byte[] CopyValue()
@@ -63,8 +74,8 @@ public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
 }
 
 /// <summary>
-/// A value that an engine stores separately from its row, and fetches on demand. It is valid only as long as that row's
-/// spans are.
+/// A value that a storage engine keeps separately from its row and fetches on demand. This object is valid only as long
+/// as the spans of its <c>Row</c> are valid.
 /// </summary>
 public abstract class LazyValue(int length)
 {

@@ -4,16 +4,16 @@ using System.Security.Cryptography;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Generates the id of the lease that a put with a TTL creates for its key. The id consists of 43 bits of the key's
-/// hash and a 20-bit serial number. It therefore shows by itself that the lease belongs to that key, and snapshots need
-/// no flag for such leases.
+/// Generates the id of the lease that is created implicitly when a key is put with a TTL. The id consists of 43 bits of
+/// the key's hash and a 20-bit serial number. The id alone therefore shows that the lease was created for that key, so
+/// snapshots need no flag to mark such leases.
 /// </summary>
 public static class OwnLease
 {
     private const int SerialBits = 20;
     private const ulong SerialMask = (1 << SerialBits) - 1;
 
-    /// <summary>Returns the lease id for a key and the low 20 bits of a serial number.</summary>
+    /// <summary>Builds a lease id from a hash of the key and the low 20 bits of a serial number.</summary>
     public static long IdOf(ReadOnlySpan<byte> key, ulong serial)
     {
         Span<byte> hash = stackalloc byte[SHA256.HashSizeInBytes];
@@ -26,8 +26,8 @@ public static class OwnLease
     internal static bool IsOf(ReadOnlySpan<byte> key, long id) => id > uint.MaxValue && id == IdOf(key, (ulong)id);
 
     /// <summary>
-    /// Returns the first unused id, starting at a serial number. One exists, because a key has more possible ids than a
-    /// store has leases.
+    /// Returns the first lease id for the key that is not in use, trying serial numbers from <paramref name="serial"/>
+    /// upwards. A free id always exists, because each key has more possible ids than a store can have leases.
     /// </summary>
     internal static long FreeId(ReadOnlySpan<byte> key, ulong serial, LeaseTable leases)
     {

@@ -17,11 +17,17 @@ public static class StringList
 
     private static readonly SearchValues<byte> WhiteSpace = SearchValues.Create(" \t\n\r"u8);
 
-    /// <summary>Whether <paramref name="json"/> is a list of strings, and how many it holds.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="json"/> is a JSON array of strings, and sets <paramref name="count"/> to the
+    /// number of strings.
+    /// </summary>
     public static bool TryParse(ReadOnlySpan<byte> json, out int count) =>
         TryScan(json, null, out count, out _);
 
-    /// <summary>Reads the strings; null when <paramref name="json"/> is not a list of strings.</summary>
+    /// <summary>
+    /// Parses a JSON array of strings. Returns false, with <paramref name="items"/> null, if <paramref name="json"/> is
+    /// anything else.
+    /// </summary>
     public static bool TryParse(ReadOnlySpan<byte> json, out List<string>? items)
     {
         items = [];
@@ -34,7 +40,7 @@ public static class StringList
         return true;
     }
 
-    /// <summary>Writes the canonical list.</summary>
+    /// <summary>Encodes strings as a JSON array in canonical form: no white space and minimal escaping.</summary>
     /// <exception cref="ArgumentException">A string contains an unpaired surrogate.</exception>
     public static byte[] Encode(IEnumerable<string> items)
     {
@@ -89,7 +95,10 @@ public static class StringList
         return CommandStatus.Ok;
     }
 
-    /// <param name="itemsEnd">The offset for the next item: after the last item, or after the opening bracket.</param>
+    /// <param name="itemsEnd">
+    /// The offset at which another item would be appended: just after the last item, or after the opening bracket if
+    /// the list is empty.
+    /// </param>
     private static bool TryScan(ReadOnlySpan<byte> json, List<string>? items, out int count, out int itemsEnd)
     {
         count = 0;
@@ -211,7 +220,7 @@ public static class StringList
         return true;
     }
 
-    /// <summary>Reads backslash, u and four hexadecimal digits.</summary>
+    /// <summary>Parses a JSON <c>\uXXXX</c> escape into a UTF-16 code unit.</summary>
     private static bool TryCodeUnit(ReadOnlySpan<byte> json, ref int position, out char unit)
     {
         unit = '\0';

@@ -27,11 +27,15 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     public const int BytesMax = 16 << 20;
 
     /// <summary>
-    /// The number of changes to other keys that the scan by revision skips before a scan by key is first tried.
+    /// The initial work limit of a scan by revision. After skipping this many changes to keys outside the range, the
+    /// query tries a scan by key.
     /// </summary>
     private const int FirstSkipsMax = 1_024;
 
-    /// <summary>Examining a row by key costs about as much as skipping this many changes.</summary>
+    /// <summary>
+    /// The relative cost of the two ways to scan history. Examining one row in a scan by key costs about as much as
+    /// skipping this many changes in a scan by revision.
+    /// </summary>
     private const int SkipsPerStep = 16;
 
     public bool SkipsPuts { get; init; }
@@ -60,8 +64,9 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             return new HistoryResult([], view.Revision); // A future revision has no events yet.
         }
 
-        // A scan by revision examines the changes of all keys, and a scan by key examines all rows of the range. It is
-        // unknown which is cheaper, so the two alternate with growing limits.
+        // History can be scanned in two ways. A scan by revision examines the changes to all keys, and a scan by key
+        // examines all versions of the keys in the range. Which is cheaper is not known in advance, so try them
+        // alternately, with a larger work limit each time.
         ReadOnlySpan<byte> afterKey = RangeEnd.IsEmpty ? [.. Key.Span, 0] : default;
         var range = RangeEnd.IsEmpty ? KeyRange.Between(Key.Span, afterKey) : Ranges.Of(Key.Span, RangeEnd.Span);
         var found = new HistoryResult([], Math.Max(FromRevision, 1) - 1);
@@ -83,7 +88,8 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
         }
     }
 
-    /// <returns>Null if the scan needs more than the given number of steps.</returns>
+    /// <summary>Extends a partial result to the view's revision, by scanning the history in key order.</summary>
+    /// <returns>The extended result; null if the scan would exceed its work budget, <paramref name="steps"/>.</returns>
     private HistoryResult? ContinueByKey(
         IEngineView view, in KeyRange range, HistoryResult found, int bytesMax, long steps)
     {
@@ -102,14 +108,17 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     }
 
     /// <summary>
-    /// Collects rows, which may arrive in key order, as events in revision order. If they exceed the size limit, the
-    /// newest revisions are dropped, so that the result has no gaps.
+    /// Converts scanned rows, which may arrive in key order, to events sorted by revision. If the events exceed the
+    /// size limit, the latest revisions are dropped, so that the result has no gaps.
     /// </summary>
-    /// <param name="earlier">The events of the revisions before the scan's first.</param>
+    /// <param name="earlier">The events already found for the revisions before the start of this scan.</param>
     private struct Visitor(HistoryQuery query, int bytesMax, IReadOnlyList<KeyEvent> earlier, bool isByRevision)
         : IRowVisitor
     {
-        /// <summary>Skipping this many versions costs about as much as starting a scan at the next key.</summary>
+        /// <summary>
+        /// After skipping this many unwanted versions of one key, the scan restarts at the next key. A restart costs
+        /// about as much as skipping this many versions.
+        /// </summary>
         private const int PassedVersionsMax = 64;
 
         private readonly List<(KeyEvent Event, int Sub)> _events = [.. earlier.Select(static (one, sub) => (one, sub))];
@@ -150,7 +159,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             return true;
         }
 
-        /// <param name="completeTo">The last revision whose rows the scan has all visited.</param>
+        /// <param name="completeTo">The revision up to which the scan has visited every row.</param>
         public HistoryResult ToResult(long completeTo)
         {
             Truncate();
@@ -191,7 +200,8 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
                 break;
             }
 
-            // A single revision may exceed the limit. Raise the threshold, to avoid sorting again for each of its rows.
+            // The events of a single revision may exceed bytesMax even after truncation. Raise the size that triggers
+            // the next truncation, so that the events are not sorted again for every further row of that revision.
             _bytes = bytes;
             _truncateAbove = Math.Max(2L * bytesMax, 2 * bytes);
         }
@@ -203,7 +213,8 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 public sealed record HistoryResult(IReadOnlyList<KeyEvent> Events, long CompleteTo)
 {
     /// <summary>
-    /// Whether the result is empty because the next revision exceeds <see cref="HistoryQuery.RevisionBytesMax"/>.
+    /// Whether the result is empty because the events of the next revision are larger than
+    /// <see cref="HistoryQuery.RevisionBytesMax"/>.
     /// </summary>
     public bool IsNextTooLarge { get; init; }
 }

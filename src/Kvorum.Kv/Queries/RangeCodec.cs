@@ -3,7 +3,9 @@ namespace Kvorum.Kv;
 /// <summary>Encodes and decodes a range query inside a transaction (docs/formats.md, "Commands").</summary>
 internal static class RangeCodec
 {
-    /// <summary>The kind byte of a range among a transaction's operations; no command has this number.</summary>
+    /// <summary>
+    /// The type tag that marks an encoded transaction operation as a range read. No command type uses this number.
+    /// </summary>
     public const byte OperationKind = 64;
 
     private const byte KeysOnly = 1;
@@ -15,7 +17,9 @@ internal static class RangeCodec
     public static int Size(RangeQuery query) =>
         1 + 1 + 2 + 2 + ((IsBounded(query) ? 7 : 6) * 8) + query.Key.Length + query.RangeEnd.Length;
 
-    /// <summary>Writes the flags byte and the rest.</summary>
+    /// <summary>
+    /// Encodes a range query, starting with its flags byte. The caller writes the operation's type tag.
+    /// </summary>
     public static void Write(RangeQuery query, ref ByteWriter output)
     {
         output.U8((byte)((query.KeysOnly ? KeysOnly : 0) | (query.CountOnly ? CountOnly : 0)

@@ -1,22 +1,28 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Maintains the key counts of a transaction's ranges while it writes. The ranges' bounds split the key space into
-/// disjoint parts, each counted once, so all counts together take at most one pass over the store.
+/// Keeps the number of keys in each of a transaction's ranges up to date while the transaction writes. The bounds of
+/// the ranges split the key space into disjoint parts, and each part is counted once. Counting all the ranges therefore
+/// takes at most one pass over the store.
 /// </summary>
 internal sealed class RangeCounts
 {
     /// <summary>
-    /// A part with more keys than this is counted on a view, whose <see cref="KeyCounter"/> can usually avoid a scan.
+    /// The most keys that are counted by scanning one part of the key space. A larger part is counted with an engine
+    /// view's <see cref="KeyCounter"/>, which can usually avoid a scan.
     /// </summary>
     private const int ScannedKeysMax = 512;
 
     /// <summary>
-    /// The sorted start keys of the parts. A part ends where the next begins, and the last is unbounded.
+    /// The start keys, in order, of the disjoint parts into which the ranges split the key space. Each part ends where
+    /// the next begins, and the last has no end.
     /// </summary>
     private readonly byte[][] _starts;
 
-    /// <summary>The number of keys in each part; meaningless for a part that no range covers.</summary>
+    /// <summary>
+    /// The number of keys in each interval of <c>_starts</c>. The count is meaningless for an interval that is outside
+    /// all of the transaction's ranges.
+    /// </summary>
     private readonly long[] _counts;
 
     /// <param name="kv">The state before the transaction's first write.</param>
@@ -71,7 +77,9 @@ internal sealed class RangeCounts
         return counter.Count <= ScannedKeysMax ? counter.Count : kv.OpenHistory().Count(part, kv.Revision);
     }
 
-    /// <returns>-1 for a key before the first part.</returns>
+    /// <returns>
+    /// The index in <c>_starts</c> of the interval that contains the key; -1 if the key is before the first interval.
+    /// </returns>
     private int PartOf(ReadOnlySpan<byte> key)
     {
         var low = 0;

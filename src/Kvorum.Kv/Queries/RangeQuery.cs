@@ -41,8 +41,8 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     public long Limit { get; init; } = LimitMax;
 
     /// <summary>
-    /// The sort direction. None means ascending, which needs no sorting if the target is the key. Ties are in key
-    /// order.
+    /// The sort direction. <c>None</c> is treated as ascending. Rows are already in ascending key order, so that order
+    /// needs no sorting. Rows that compare equal are ordered by key.
     /// </summary>
     public SortOrder SortOrder { get; init; }
 
@@ -60,21 +60,22 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     public long VisitMax { get; init; } = long.MaxValue;
 
     /// <summary>
-    /// Whether the caller ignores <see cref="RangeResult.Count"/>, so that a read in ascending or descending key order
-    /// can stop when the response is full. It is not encoded in log entries.
+    /// Whether the caller does not need <see cref="RangeResult.Count"/>. If true, a read in ascending or descending key
+    /// order can stop as soon as the response is full. This property is not encoded in log entries.
     /// </summary>
     public bool SkipsCount { get; init; }
 
     /// <summary>
-    /// An optional callback that reserves memory before each row is copied. It receives the total rows and bytes that
-    /// the read would then hold. Once it returns false, no more rows are copied and the result must be ignored, but it
-    /// is still called, so that the caller learns the amount needed. It is not encoded in log entries.
+    /// An optional callback that reserves memory before each row is copied. Its arguments are the total number of rows
+    /// and bytes that the read would hold with that row. Once it returns false, no more rows are copied, and the caller
+    /// must ignore the result. The callback is still called for the remaining rows, so that the caller learns how much
+    /// memory is needed. This property is not encoded in log entries.
     /// </summary>
     public Func<int, long, bool>? TryReserve { get; init; }
 
     /// <summary>
-    /// Restricts a range read to these sorted, disjoint ranges; other keys are neither visited nor counted. It is not
-    /// encoded in log entries, and a transaction that reads the newest revision ignores it.
+    /// If set, a range read visits and counts only the keys inside these sorted, disjoint ranges. This property is not
+    /// encoded in log entries, and is ignored when a transaction reads at the latest revision.
     /// </summary>
     public IEnumerable<KeyPermission>? Within { get; init; }
 

@@ -22,7 +22,10 @@ public sealed class Holder
     /// <summary>Approximate memory of the sessions and their results.</summary>
     public long SessionBytes { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
-    /// <summary>The ids of the user's leases; null if the name is empty. Use it only on the applying thread.</summary>
+    /// <summary>
+    /// The ids of the user's leases; null if the user name is empty. Access it only on the thread that applies log
+    /// entries.
+    /// </summary>
     internal SortedSet<long>? LeaseIds => Name.Length == 0 ? null : field ??= [];
 
     /// <summary>The session table's slot of this user's least recently used session; -1 for none.</summary>
@@ -32,7 +35,8 @@ public sealed class Holder
 }
 
 /// <summary>
-/// The <see cref="Holder"/> of each user, by name. Whenever one is added, those without leases or sessions are dropped.
+/// Maps each user's name to that user's <see cref="Holder"/>. Whenever a user is added, the users who have no leases or
+/// sessions are removed from the table.
 /// </summary>
 internal sealed class HolderTable
 {
@@ -49,8 +53,8 @@ internal sealed class HolderTable
     }
 
     /// <summary>
-    /// Finds or adds a user's holder. The caller must give it a lease or session before the next call, which may
-    /// otherwise drop it.
+    /// Returns a user's <c>Holder</c>, adding one if necessary. The caller must record a lease or session in it before
+    /// calling this method again, because adding a <c>Holder</c> removes all those that have neither.
     /// </summary>
     public Holder Get(string name)
     {

@@ -24,7 +24,8 @@ internal sealed class SessionTable
     internal const int None = -1;
 
     /// <summary>
-    /// The bytes charged against <see cref="KvOptions.RecordedBytesMax"/> for each response, excluding its detail.
+    /// The fixed number of bytes that each cached response counts towards <see cref="KvOptions.RecordedBytesMax"/>. The
+    /// response's variable-length data is counted in addition.
     /// </summary>
     internal const int ResponseBytes = 64;
 
@@ -60,7 +61,9 @@ internal sealed class SessionTable
     public long Bytes => Volatile.Read(ref _recordedBytes) + ((long)Count * BytesPerSession);
 
     /// <summary>
-    /// Decides whether a command must run. In either case, an existing session is marked as recently used.
+    /// Looks up a command's session and sequence number. Returns <c>Run</c> if the command must be executed, or
+    /// <c>Decided</c> with the cached response or an error in <paramref name="result"/>. Also marks the session, if it
+    /// exists, as recently used.
     /// </summary>
     public SessionLookup Find(
         SessionStamp stamp, ulong fingerprint, LogIndex index, ref StateHash hash, out CommandResult result)
@@ -140,7 +143,8 @@ internal sealed class SessionTable
     }
 
     /// <summary>
-    /// Opens a session if it is new, without recording a response, so that a refused command can be retried.
+    /// Creates the client's session if it does not exist, but caches no response. This is used for a refused command,
+    /// so that a retry of the command is executed.
     /// </summary>
     public void Open(SessionStamp stamp, string owner, LogIndex index, ref StateHash hash)
     {
@@ -246,8 +250,8 @@ internal sealed class SessionTable
     }
 
     /// <summary>
-    /// Chooses the user who loses a session: the first with the highest <paramref name="measure"/>. It skips a user
-    /// whose only session is in the slot <paramref name="spared"/>.
+    /// Chooses the user whose oldest session will be evicted: the user with the highest <paramref name="measure"/>, or
+    /// the first such user in a tie. Skips a user whose only session is in the slot <paramref name="spared"/>.
     /// </summary>
     private Holder Largest(Func<Holder, long> measure, int spared)
     {
@@ -410,7 +414,7 @@ internal sealed class SessionTable
             session.LastResponse = None;
         }
 
-        _responses[dropped] = default; // Releases the detail for garbage collection.
+        _responses[dropped] = default; // Lets the garbage collector free the response's Detail array.
         _responses.Release(dropped);
     }
 
@@ -428,7 +432,7 @@ internal sealed class SessionTable
         public int LastResponse;
     }
 
-    /// <summary>A recorded response. It takes 56 bytes plus its detail.</summary>
+    /// <summary>A response cached for retries. It takes 56 bytes, plus the size of its <c>Detail</c> array.</summary>
     [StructLayout(LayoutKind.Auto)]
     internal record struct RecordedResponse
     {
@@ -440,7 +444,8 @@ internal sealed class SessionTable
         public int Next;
 
         /// <summary>
-        /// The low bits of the auth revision at which the response was recorded; 0 if it was loaded from storage.
+        /// The low 32 bits of the auth revision (the version of the users and roles) when the response was cached. It
+        /// is 0 for a response that was loaded from storage.
         /// </summary>
         public uint AuthRevision;
 

@@ -49,8 +49,8 @@ public sealed class InitialState : IDisposable
     }
 
     /// <summary>
-    /// Adds a tombstone. It is kept even if the deleted row was compacted, because a watch may start at the compacted
-    /// revision.
+    /// Adds a tombstone. The tombstone is kept even if the row that it deletes was compacted away, because a watch that
+    /// starts at the compacted revision must see the deletion.
     /// </summary>
     public void Delete(ReadOnlySpan<byte> key, Revision revision) =>
         _engine.Put(key, default, new RowHeader(revision, 0, 0, 0, IsTombstone: true));
@@ -72,7 +72,10 @@ public sealed class InitialState : IDisposable
 
     public bool HasLease(long id) => _leases.ContainsKey(id);
 
-    /// <summary>Visits the newest row of every key, without resolving references.</summary>
+    /// <summary>
+    /// Visits the latest version of every key. For a row added with <c>PutReference</c>, the visitor sees the stored
+    /// reference instead of the value.
+    /// </summary>
     public void ScanNewest<TVisitor>(ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct => _engine.ScanNewest(KeyRange.From(default), ref visitor);
 

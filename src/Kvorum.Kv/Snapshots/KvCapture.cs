@@ -58,9 +58,9 @@ public sealed class KvCapture : IDisposable
     public IReadOnlyList<LeaseView> Leases => _leases;
 
     /// <summary>
-    /// Removes the login tokens and the member secret, before the capture is used to start a new cluster. The old
-    /// cluster's members know the secret, and a token may have been revoked by entries that this replica never
-    /// received.
+    /// Removes the login tokens and the secret shared by the cluster's members. Call it before using this state to
+    /// start a new cluster. The secret must go because the old cluster's members know it. The tokens must go because
+    /// log entries that this replica never received may have revoked them.
     /// </summary>
     public void DropSecrets() => Auth = Auth.With(memberSecret: 0, tokens: TokenMap.Of([]));
 
@@ -69,14 +69,17 @@ public sealed class KvCapture : IDisposable
         where TVisitor : IRowVisitor, allows ref struct => _view.ScanAll(ref visitor);
 
     /// <summary>
-    /// Visits the rows, in no particular order, for export to a format that stores every version of a list in full. It
-    /// may omit the history, which in that format grows quadratically with the number of appends and is not bounded by
-    /// the storage quota.
+    /// Visits the rows, in no particular order, to export them to a format that stores every version of a list in full.
+    /// In that format, a list's history grows quadratically with the number of appends, and the storage quota does not
+    /// bound it. Old revisions are therefore left out if they would be too large.
     /// </summary>
     /// <param name="expansionBytesMax">
-    /// History is omitted if expanding deltas to full lists adds more bytes than this.
+    /// Old revisions are left out if expanding the stored list deltas to full lists would add more than this many
+    /// bytes.
     /// </param>
-    /// <returns>The compacted revision of the export: <see cref="Revision"/> if history was left out.</returns>
+    /// <returns>
+    /// The compacted revision of the export. It equals <see cref="Revision"/> if old revisions were left out.
+    /// </returns>
     public long Export<TVisitor>(long expansionBytesMax, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
@@ -93,8 +96,9 @@ public sealed class KvCapture : IDisposable
             return CompactedRevision;
         }
 
-        // Export the state before the last revision, and then that revision's changes. A watch may start at the
-        // compacted revision, so it needs that revision's tombstones and the rows that they delete.
+        // The history is too large, so export only the state at Revision - 1, followed by the changes made at Revision.
+        // Revision becomes the export's compacted revision. A watch may start there, so the export needs that
+        // revision's tombstones and the rows that they delete.
         _view.Scan(KeyRange.From(default), Revision - 1, ref visitor);
         _view.ScanHistory(KeyRange.From(default), Revision, ref visitor);
         return Revision;

@@ -6,10 +6,16 @@ public static class KvLimits
     /// <summary>The longest key: 64 KiB − 1.</summary>
     public const int KeyBytesMax = 65_535;
 
-    /// <summary>The largest list, and by default (<see cref="CommandLimits"/>) the largest value: 1.5 MiB.</summary>
+    /// <summary>
+    /// The maximum size of a list: 1.5 MiB. It is also the default maximum size of any value (see
+    /// <see cref="CommandLimits"/>).
+    /// </summary>
     public const int ValueBytesMax = 1_572_864;
 
-    /// <summary>The largest encoded response detail that a session records for retries: 64 KiB.</summary>
+    /// <summary>
+    /// The size limit, 64 KiB, on the encoded variable-length part of a response that a client session caches for
+    /// retries.
+    /// </summary>
     public const int RecordedDetailBytesMax = 65_536;
 
     /// <summary>The default size limit of an encoded command: a value, a key and the envelope.</summary>

@@ -1,14 +1,15 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// A sample that maps the log to wall-clock time. It holds a node's state after one log entry, and the period in which
-/// the node applied the entries since the previous sample.
+/// A sample that relates a log position to wall-clock time. It records the node's state after applying the entry at
+/// <c>Index</c>, and when the node applied the entries between the previous sample and this one.
 /// </summary>
 /// <param name="FromMilliseconds">
-/// The Unix time at which the first of those entries was applied; 0 if they were applied long after their commit.
+/// The Unix time at which the first entry after the previous sample was applied; 0 if the entries were applied long
+/// after they were committed.
 /// </param>
-/// <param name="UntilMilliseconds">Unix time by which all of them were applied.</param>
-/// <param name="Bytes">The approximate size of those entries.</param>
+/// <param name="UntilMilliseconds">The Unix time by which all entries up to <c>Index</c> had been applied.</param>
+/// <param name="Bytes">The approximate size of the entries since the previous sample.</param>
 public readonly record struct LogMark(
     ulong Index, ulong Term, long Revision, ulong StateHash, long FromMilliseconds, long UntilMilliseconds, long Bytes)
 {

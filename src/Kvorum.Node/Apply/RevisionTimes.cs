@@ -14,7 +14,10 @@ internal sealed class RevisionTimes(long sampleTicks)
 
     internal int Samples => _samples.Count;
 
-    /// <param name="oldest">The oldest revision that may still be queried.</param>
+    /// <param name="oldest">
+    /// The oldest revision whose age may still be needed. Samples that are needed only for earlier revisions are
+    /// discarded.
+    /// </param>
     public void Add(long now, long revision, long oldest)
     {
         if (_samples is [.., var last] && (revision <= last.Revision || now < last.Tick + sampleTicks))
@@ -33,7 +36,8 @@ internal sealed class RevisionTimes(long sampleTicks)
     }
 
     /// <summary>
-    /// Returns a tick at which the revision already existed; null if the revision is older than all samples.
+    /// Returns an upper bound on the time, in ticks, at which a revision was created. Returns null if the revision is
+    /// older than every recorded sample.
     /// </summary>
     public long? TickOf(long revision, long now) => _samples is [var first, ..] && first.Revision <= revision
         ? _samples.FindIndex(sample => sample.Revision >= revision) is >= 0 and var at ? _samples[at].Tick : now

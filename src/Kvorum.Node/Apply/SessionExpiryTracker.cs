@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Decides when idle client sessions expire. It samples the applied index periodically, and once a sample is older than
-/// the idle limit, sessions last used before that index may expire. The expiry is a log entry, so all replicas agree on
-/// it.
+/// Decides when idle client sessions expire. The tracker samples the applied log index periodically. Once a sample is
+/// older than the idle limit, the sessions last used before the sampled index may expire. Sessions are expired by a log
+/// entry, so all replicas expire the same ones.
 /// </summary>
 internal sealed class SessionExpiryTracker(long idleTicksMax)
 {

@@ -6,22 +6,24 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Decides whether a peer's snapshot consists of the storage engine's files instead of serialized rows, and writes such
-/// snapshots.
+/// Decides whether to send a peer a snapshot made of the storage engine's database files, instead of one made of
+/// serialized rows. Also writes those file snapshots.
 /// </summary>
 /// <param name="formatOf">Returns the <see cref="IFileEngine.FileFormat"/> from a peer's last handshake.</param>
 internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<ulong, ulong> formatOf, ILogger logger)
 {
     /// <summary>
-    /// Files are sent only if the snapshot rate limit is at least this high. They may be twice as large as compressed
-    /// rows, and at lower rates the longer transfer outweighs the CPU time that they save.
+    /// The lowest snapshot rate limit at which the engine's files are sent instead of serialized rows. Sending files
+    /// saves CPU time, but they may be twice as large as compressed rows. At a lower rate, the longer transfer
+    /// outweighs that saving.
     /// </summary>
     public const long BytesPerSecondMin = 8 << 20;
 
     private readonly Lock _lock = new();
 
     /// <summary>
-    /// The peers for which a file transfer has failed. They get rows until they have installed a snapshot.
+    /// The peers to which sending the engine's files has failed. Each is sent snapshots of serialized rows instead,
+    /// until it has installed a snapshot.
     /// </summary>
     private readonly SortedSet<NodeId> _failed = [];
 
@@ -36,8 +38,8 @@ internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<u
     }
 
     /// <summary>
-    /// Records a peer's refusal of files, and rewrites it so that Raft restarts the transfer. Runs on the replica's
-    /// thread.
+    /// Handles a peer's reply during a snapshot transfer. If the peer refused the engine's files, records the refusal
+    /// and returns a modified reply that makes Raft restart the transfer. Runs on the replica's thread.
     /// </summary>
     public InstallSnapshotReply OnReply(InstallSnapshotReply reply)
     {
@@ -58,8 +60,8 @@ internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<u
     }
 
     /// <summary>
-    /// Publishes a snapshot of an engine checkpoint, which may be newer than <paramref name="applied"/>. Runs on the
-    /// snapshot worker's thread.
+    /// Takes a checkpoint of the storage engine's files and makes it available as a Raft snapshot. The checkpoint may
+    /// include entries after <paramref name="applied"/>. Runs on the snapshot worker's thread.
     /// </summary>
     /// <param name="keepReserve">
     /// Called with the size of each write before it is made. It throws if disk space is short.
@@ -71,8 +73,8 @@ internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<u
     public SnapshotDescriptor? TryWrite(
         NodeId peer, EntryId applied, Membership membership, Action<int> keepReserve, Action otherWork)
     {
-        // Write nothing while a newer snapshot from a leader is being installed. The engine's checkpoint could contain
-        // that snapshot before Raft has been told of its installation.
+        // Write nothing while a newer snapshot from a leader is being installed. A checkpoint of the engine could
+        // already contain that snapshot's data, although the Raft core does not yet know that it is installed.
         if (files.Snapshots.Newest?.LastIncluded.Index > applied.Index || files.Receiver.Verified > applied.Index)
         {
             return null;

@@ -3,9 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Decides when to take a Raft snapshot. One is due when the log written since the last snapshot exceeds a minimum
-/// size. With the memory engine, it must also exceed the last snapshot's size, so that snapshots never cause more disk
-/// writes than the log.
+/// Decides when to take a Raft snapshot. A snapshot is due when the log written since the last snapshot exceeds a
+/// minimum size. With the memory engine, that part of the log must also be larger than the last snapshot, so that
+/// snapshots never cause more disk writes than the log does.
 /// </summary>
 internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, long logBytes, TimeProvider time)
 {
@@ -22,8 +22,8 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
     public bool IsStateKept { get; init; }
 
     /// <summary>
-    /// A number of entries that makes the log large enough for a snapshot, even if they total fewer bytes than the
-    /// minimum.
+    /// An optional threshold on the number of entries. Once this many entries have been written since the last
+    /// snapshot, the log counts as large enough for a snapshot, even if it is below the minimum size in bytes.
     /// </summary>
     public long? EntriesMin { get; init; }
 
@@ -55,7 +55,9 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
         }
     }
 
-    /// <summary>Sets the log size that triggers a snapshot, which must be lower on a small disk.</summary>
+    /// <summary>
+    /// Sets the log size that triggers a snapshot. It is used to lower that size when the disk is small.
+    /// </summary>
     public void LimitLog(long bytes) => Volatile.Write(ref _logBytesMin, bytes);
 
     /// <summary>Counts appended entries, and returns whether to take a snapshot now.</summary>
@@ -116,7 +118,7 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
             _isTaking = false;
             _failedAt = time.GetTimestamp();
             _next?.TrySetException(error);
-            _ = _next?.Task.Exception; // Observe the exception, since the callers may have cancelled.
+            _ = _next?.Task.Exception; // Mark the exception as observed: all waiters may have cancelled.
             _next = null;
         }
     }

@@ -5,7 +5,7 @@ namespace Kvorum.Node;
 internal enum GateAction
 {
     Admit, // Propose the command, and release its memory reservation when it completes.
-    AdmitRetry, // Propose a retry without reserving memory, since it only returns the original result.
+    AdmitRetry, // Propose a retried command without reserving memory: it only returns its cached result.
     Preview, // Query the applier for a CommandPreview, then decide again.
     Wait, // Wait one tick, then decide again.
     Refuse,
@@ -14,5 +14,8 @@ internal enum GateAction
 
 internal readonly record struct GateDecision(GateAction Action, CommandResult Refusal = default);
 
-/// <summary>The facts about a command that can be determined only on the applier's thread.</summary>
+/// <summary>
+/// The information needed to admit or refuse a command that can be obtained only on the thread that applies log
+/// entries.
+/// </summary>
 internal sealed record CommandPreview(CommandResult? Refusal, bool IsRetry, bool TakesOthersReserve);

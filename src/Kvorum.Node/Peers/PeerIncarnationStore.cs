@@ -5,19 +5,24 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Durably records each peer's incarnation, the random id of its data directory, as of its first connection or its
-/// promotion. A node that returns with a different incarnation has forgotten its votes and must not count as a voter.
-/// This class also gives up this node's own vote when a handshake shows that its data was lost.
+/// Records each peer's incarnation on disk. An incarnation is the random id of a node's data directory, and is recorded
+/// when the peer first connects or is promoted. A peer that returns with a different incarnation has forgotten its
+/// votes, and must not count as a voter. This class also makes the local node stop voting if a handshake shows that the
+/// local node has lost data.
 /// </summary>
 /// <param name="newIncarnation">The incarnation that this node's directory gets if it loses data.</param>
 internal sealed class PeerIncarnationStore(
     DataDirectory directory, ulong newIncarnation, NodeNames names, ILogger logger, Action<Input> post)
 {
-    /// <summary>The text that a handshake refusal contains only if the refused node's removal is committed.</summary>
+    /// <summary>
+    /// The phrase in a handshake refusal that tells a node that it was removed. It is sent only if the removal is
+    /// committed.
+    /// </summary>
     public const string RemovedText = "was removed from this cluster";
 
     /// <summary>
-    /// The most peers whose current incarnation is tracked. It allows for the members and for occasional non-members.
+    /// The maximum number of peers whose current data directory id (incarnation) is tracked. The limit leaves room for
+    /// all members, and for the occasional node that connects without being a member.
     /// </summary>
     public const int PresentMax = 4 * Membership.NodesMax;
 
@@ -38,7 +43,7 @@ internal sealed class PeerIncarnationStore(
     /// <summary>The nodes that the transport connects to. Read it only on the replica's thread.</summary>
     public ReadOnlySpan<ulong> Reachable => _reachable;
 
-    /// <summary>The term and log index that each peer has shown to be durable.</summary>
+    /// <summary>Tracks the term and log index that each peer is known to have written durably to its disk.</summary>
     public PeerDurabilityTracker Promises { get; } = new();
 
     /// <summary>The term and the last log index that this node found on its disk at startup.</summary>
@@ -52,8 +57,8 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// The initial voters that have not connected yet, if this node started with an empty log. It votes only once all
-    /// of them have connected.
+    /// The cluster's initial voters that have not yet connected to this node. A node that started with an empty log
+    /// does not vote until all of them have connected.
     /// </summary>
     public IReadOnlyList<ulong> Awaited
     {
@@ -65,7 +70,10 @@ internal sealed class PeerIncarnationStore(
         }
     }
 
-    /// <summary>Whether this node has a leader. It then knows every member, and can refuse unknown nodes.</summary>
+    /// <summary>
+    /// Whether this node knows of a current leader. If so, this node knows every member, and can refuse connections
+    /// from other nodes.
+    /// </summary>
     public bool HasLeader
     {
         get => _hasLeader;
@@ -103,11 +111,15 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// Returns a peer's voting eligibility, assuming that it reconnects with the recorded data directory.
+    /// Returns whether a peer may vote, assuming that it reconnects with the same data directory that this node has
+    /// recorded for it.
     /// </summary>
     public static Standing StandingOf(PeerIdentity known) => StandingOf(known, known.Incarnation);
 
-    /// <summary>Returns those of the voters that have never connected to a node with this identity.</summary>
+    /// <summary>
+    /// Returns the other voters for which <paramref name="identity"/> records no handshake, meaning that they have
+    /// never connected to this data directory's node.
+    /// </summary>
     public static IEnumerable<ulong> Unmet(NodeIdentity identity, IEnumerable<ulong> voters) =>
         voters.Where(voter => voter != identity.Node.Value && HelloRule.RecordOf(identity, voter).Incarnation == 0);
 
@@ -122,8 +134,8 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// Checks a peer's handshake and durably records its incarnation. If the handshake shows that this node has lost
-    /// data, this node gives up its vote.
+    /// Checks a peer's handshake, and records the id (incarnation) of the peer's data directory on disk. If the
+    /// handshake shows that the local node has lost data, the local node stops voting.
     /// </summary>
     /// <returns>Null to accept the peer; otherwise the reason to close the connection.</returns>
     public string? Judge(in PeerHello hello)
@@ -151,16 +163,18 @@ internal sealed class PeerIncarnationStore(
             Remember(hello);
             if (verdict is HelloVerdict.DirectoryReplaced)
             {
-                // Give up the vote and change the incarnation again, because a leader that never saw the former
-                // directory would otherwise trust this one.
+                // A peer remembers this node with a different data directory, so this node has lost its data. Stop
+                // voting, and give the directory a new incarnation (id). Otherwise a leader that never saw the old
+                // directory would trust the current one.
                 GiveUpVote(LogOwnReplacement(hello));
                 return "this node's data directory was replaced; it reconnects as a new incarnation.";
             }
 
             if (verdict is HelloVerdict.PeerLags)
             {
-                // Record the mismatch. This node still votes, because Raft gives priority to the membership, which
-                // records its current incarnation.
+                // The peer has an out-of-date record of this node's data directory. Record that mismatch as MayVote =
+                // false. This node keeps voting regardless, because the membership lists the directory's current id,
+                // and the Raft core gives the membership priority over MayVote.
                 Explain(LogOwnReplacement(hello));
                 directory.Save(Identity with { MayVote = false });
                 post(new Standing(Identity.Node, MayVote: false, Identity.Incarnation));
@@ -211,9 +225,9 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// Stops waiting for the initial voters, because this node has received entries from a leader. The cluster has
-    /// started, so it cannot be bootstrapped a second time. After a restart, the node would find those entries and not
-    /// wait either.
+    /// Lets this node vote without waiting any longer for all initial voters to connect. Call it when the node has
+    /// received entries from a leader. The cluster has then started, so there is no risk of bootstrapping it a second
+    /// time. A restart would have the same effect, because the node would find those entries on its disk.
     /// </summary>
     public void RecordClusterStarted()
     {
@@ -231,7 +245,8 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// Durably gives up this node's vote because it has lost data, and gives its directory a new incarnation (id).
+    /// Records on disk that this node must not vote because it has lost data, and gives the node's data directory a new
+    /// incarnation (id).
     /// </summary>
     /// <param name="reason">A human-readable description of the evidence for the loss.</param>
     public void GiveUpVote(string reason)
@@ -240,7 +255,7 @@ internal sealed class PeerIncarnationStore(
         {
             if (_nextIncarnation == directory.Identity.Incarnation)
             {
-                _nextIncarnation++; // This process created the directory, and has already used this value for it.
+                _nextIncarnation++; // Skip this id: it was used when this process created the directory.
             }
 
             Explain(reason);
@@ -250,8 +265,8 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// Gives up the vote because the log cannot be repaired from peers. It first marks the log as damaged, so that a
-    /// restart before the log is rebuilt continues the salvage.
+    /// Makes this node stop voting, because its log cannot be repaired from peers. First records on disk that the log
+    /// is damaged, so that the node resumes salvaging the log if it restarts before the log is rebuilt.
     /// </summary>
     public void GiveUpLog(string reason)
     {
@@ -271,7 +286,7 @@ internal sealed class PeerIncarnationStore(
             var incarnation = lostIncarnation != 0 ? lostIncarnation : known.Incarnation;
             if (_membership.Find(peer) is { Incarnation: not 0 } record && record.Incarnation != incarnation)
             {
-                return; // The report is out of date: the peer has since been promoted with another incarnation.
+                return; // Stale report: the peer has since become a voter under another data directory id.
             }
 
             if (!known.IsReplaced || known.Incarnation != incarnation)
@@ -353,7 +368,8 @@ internal sealed class PeerIncarnationStore(
         GiveUpVote(reason);
     }
 
-    /// <returns>The reason to store with the loss of the vote.</returns>
+    /// <summary>Logs that a peer remembers this node with a different data directory.</summary>
+    /// <returns>An explanation, which the caller stores on disk as the reason why this node stopped voting.</returns>
     private string LogOwnReplacement(in PeerHello hello)
     {
         Log.SelfReplaced(
@@ -363,9 +379,10 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// Lets this node vote once every initial voter has connected. An empty directory may have been wiped, and so may
-    /// those of the first peers that connect, while the nodes that could reveal this are offline. Only if no initial
-    /// voter has recorded another directory for this node is the cluster really new.
+    /// Lets this node vote once every initial voter has connected. The wait is needed because an empty data directory
+    /// does not prove that the cluster is new. This node's directory may have been wiped, as may those of the first
+    /// peers to connect, while the nodes that remember the old directories are offline. The cluster is really new only
+    /// if no initial voter remembers a different directory for this node.
     /// </summary>
     private void StopWaiting()
     {

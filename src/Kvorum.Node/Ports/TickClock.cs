@@ -6,10 +6,15 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class TickClock(TimeProvider time, TimeSpan interval)
 {
-    /// <summary>The most ticks that a delayed replica processes at once. The rest of a pause is skipped.</summary>
+    /// <summary>
+    /// The most ticks that the replica processes at once after a delay. If more ticks have passed, the excess is
+    /// discarded.
+    /// </summary>
     public const int TicksMax = 3;
 
-    /// <summary>A series of process pauses ends when the replica has run without a pause for this many ticks.</summary>
+    /// <summary>
+    /// Earlier pauses of the process are forgotten once it has run for this many ticks without pausing.
+    /// </summary>
     internal const int SeriesTicks = 200;
 
     private readonly Lock _lock = new();
@@ -18,18 +23,22 @@ internal sealed class TickClock(TimeProvider time, TimeSpan interval)
     private long _elapsed;
     private long _pausedAt;
 
-    /// <summary>The two longest pauses of the current series, in ticks.</summary>
+    /// <summary>
+    /// The two longest recent pauses of this process, in ticks. They are forgotten after <c>SeriesTicks</c> ticks
+    /// without a pause.
+    /// </summary>
     private (long Longest, long Second) _pauses;
 
     /// <summary>The number of ticks that <see cref="TakeTicks"/> would return now. Thread-safe.</summary>
     public long Due => Math.Clamp((time.GetTimestamp() - Volatile.Read(ref _last)) / _interval, 0, TicksMax);
 
     /// <summary>
-    /// The clock for leases: ticks since startup, including the repeated pauses of a CPU-starved process. Thread-safe.
+    /// The time that is used for lease expiry, in ticks since startup. It includes time for which the process was
+    /// paused only if pauses recur, as they do when the process is starved of CPU. Thread-safe.
     /// </summary>
     /// <remarks>
-    /// A single pause is not counted, because it may be a clock jump, which must not expire a lease early. A pause is
-    /// counted only if two others of similar length occurred shortly before it.
+    /// An isolated pause is not counted, because it may really be a clock jump, which must not expire a lease early. A
+    /// pause is counted only if two other pauses of similar length occurred shortly before it.
     /// </remarks>
     public long Elapsed
     {
@@ -61,7 +70,8 @@ internal sealed class TickClock(TimeProvider time, TimeSpan interval)
                 return (int)ticks;
             }
 
-            // The process was paused. Skip the missed ticks, so that peers' messages are read before any timeout fires.
+            // The process was paused. Report only TicksMax of the missed ticks, so that the node reads its peers'
+            // waiting messages before any timeout fires.
             _pauses = (Math.Max(_pauses.Longest, ticks), Math.Max(_pauses.Second, Math.Min(_pauses.Longest, ticks)));
             _pausedAt = _elapsed;
             return TicksMax;

@@ -9,7 +9,7 @@ namespace Kvorum.Node;
 /// <remarks>The server's KeyRedaction parses these texts, and must know every form that names a key.</remarks>
 internal static class EntryDescriptions
 {
-    /// <summary>The longest text, in characters.</summary>
+    /// <summary>The maximum length of an entry's description, in characters.</summary>
     public const int CharactersMax = 40;
 
     /// <summary>The most characters of a key in a description, including the ellipsis.</summary>

@@ -5,12 +5,13 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Records how long the stages of log entries take on this node, as "timing" events (docs/formats.md, Recordings).
-/// Replica thread only.
+/// Measures how long log entries take to reach each stage, such as synced, committed and applied, on this node. The
+/// times are recorded as "timing" events (docs/formats.md, Recordings). Used only on the replica's thread.
 /// </summary>
 /// <remarks>
-/// Times come from this node's monotonic clock and are relative to its own append. Under load only indexes divisible by
-/// a power of two are timed, so nodes choose the same entries without coordination.
+/// Times come from this node's monotonic clock, and are relative to when this node appended the entry. Under load, an
+/// entry is timed only if its index is a multiple of <c>Stride</c>. That is a power of two, so nodes sample the same
+/// entries without coordinating.
 /// </remarks>
 internal sealed class EntryTimer(Recording recording, NodeNames names)
 {
@@ -23,7 +24,8 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long the event for an applied entry is delayed, to include a late local sync and late acknowledgements.
+    /// The longest wait, after an entry is applied, before its timing event is recorded. The wait lets the event
+    /// include a local fsync or follower acknowledgements that finish after the entry was applied.
     /// </summary>
     private static readonly TimeSpan StragglerWait = TimeSpan.FromSeconds(2);
 
@@ -36,7 +38,7 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
     private ulong _appendedInWindow;
     private int _startedInWindow;
 
-    /// <summary>Indexes divisible by this are timed.</summary>
+    /// <summary>The sampling interval: a log entry is timed only if its index is a multiple of this number.</summary>
     public ulong Stride { get; private set; } = 1;
 
     public void Stepped(RaftNode raft, Input input, Effects effects)
@@ -77,8 +79,8 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
             }
         }
 
-        // Look up the entries' proposal times now: under load, a slot in _forwards is reused long before its entry is
-        // applied.
+        // Copy the proposal times of pending entries out of _forwards now. Under load, a slot in that ring buffer is
+        // overwritten long before the entry is applied.
         if (effects.Forwarded.Count > 0)
         {
             foreach (var timing in _pending)
@@ -187,7 +189,10 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
     /// <summary>A batch that this node forwarded, and where the leader appended it.</summary>
     private readonly record struct Forward(ulong RequestId, long At, EntryId First, int Count);
 
-    /// <summary>Timestamps of one entry; null until the stage is reached.</summary>
+    /// <summary>
+    /// The times at which one log entry reached each stage of replication. A time is null until the entry reaches that
+    /// stage.
+    /// </summary>
     private sealed class Timing(EntryId entry, WriteId write, long appended, bool isLeader)
     {
         public EntryId Entry => entry;
@@ -220,7 +225,8 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
                 Acks.Add((reply.From, now));
             }
 
-            // In a later term, the entry at this index may be another leader's.
+            // Count the entry as committed only in its own term. In a later term, another leader's entry may have
+            // replaced it at this index.
             Committed ??= raft.Term == entry.Term && raft.CommitIndex >= entry.Index ? now : null;
             Applied ??= Committed is not null && raft.AppliedIndex >= entry.Index ? now : null;
         }

@@ -10,7 +10,7 @@ public enum Impairment
     /// <summary>The disk has no space for more log entries.</summary>
     DiskFull = 1,
 
-    /// <summary>A sync of the log does not return.</summary>
+    /// <summary>An fsync of the write-ahead log is hanging.</summary>
     DiskHung = 2,
 
     /// <summary>Entries that the leader committed long ago have not arrived.</summary>

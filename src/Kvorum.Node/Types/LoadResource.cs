@@ -14,10 +14,16 @@ internal enum LoadResource
     /// <summary>The memory for requests in flight.</summary>
     Requests,
 
-    /// <summary>The writes that are proposed but not applied, and the links to the peers.</summary>
+    /// <summary>
+    /// The capacity for writes that are proposed but not yet applied, including the bandwidth to replicate them to
+    /// peers.
+    /// </summary>
     Log,
 
-    /// <summary>The memory for the state, while history is dropped or a snapshot is loaded.</summary>
+    /// <summary>
+    /// The memory for the key-value state. Requests wait or are refused while old revisions are being discarded to free
+    /// memory, or while a snapshot is being loaded.
+    /// </summary>
     State,
 
     Leases,

@@ -4,20 +4,24 @@ namespace Kvorum.Node;
 
 /// <summary>A bounded buffer of the newest watch events, in revision order. Not thread-safe.</summary>
 /// <remarks>
-/// The events are grouped into blocks, and a complete block is indexed by key when a watcher first scans it. A watcher
-/// that catches up therefore does one binary search per block. Only in the partial blocks at both ends does it compare
-/// every event with its range.
+/// The events are grouped into fixed-size blocks. A full block is indexed by key when a watcher first scans it, so a
+/// watcher that is catching up needs only one binary search per block. The watcher has to test every event against its
+/// key range only in the partial blocks at the start and end.
 /// </remarks>
 internal sealed class EventRing(int eventsMax, long bytesMax)
 {
     private readonly int _blockEvents = 2 * (int)Math.Sqrt(eventsMax);
 
     /// <summary>
-    /// The events. Exactly the slots before <see cref="_first"/> are null, and blocks are aligned to index 0.
+    /// The buffered events. The slots before <see cref="_first"/> are null because their events were evicted; no other
+    /// slot is null. Each block starts at an index that is a multiple of <c>_blockEvents</c>.
     /// </summary>
     private readonly List<KeyEvent?> _events = [];
 
-    /// <summary>For each complete block, the offsets of its events in key order; null until needed.</summary>
+    /// <summary>
+    /// A key index for each full block of <c>_blockEvents</c> events: the offsets of the block's events, sorted by key.
+    /// An index is null until its block is first searched.
+    /// </summary>
     private readonly List<int[]?> _keyOrders = [];
 
     private int _first;
@@ -101,7 +105,7 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
             _events[_first++] = null;
             _bytes -= oldest.Bytes;
             BytesDropped += oldest.Bytes;
-            FirstRevision = oldest.Revision + 1; // The evicted event's revision is now incomplete.
+            FirstRevision = oldest.Revision + 1; // The buffer now lacks at least one event of the evicted revision.
         }
 
         if (_first > Count && _first >= _blockEvents)
@@ -137,7 +141,10 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
         return order;
     }
 
-    /// <summary>The offsets of a complete block's events in a key range, ascending.</summary>
+    /// <summary>
+    /// Finds the events whose keys are in a range, within one full block of the buffer. Returns their offsets in the
+    /// block, in ascending order.
+    /// </summary>
     private int[] Search(int block, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
         var order = _keyOrders[block / _blockEvents] ??= Sort(block);

@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Reads the events that watchers have missed from the store. Thread-safe, but allows only one read per watcher at a
-/// time.
+/// Reads past events from the store for watchers that have fallen behind. Thread-safe, but each watcher may have only
+/// one read in progress.
 /// </summary>
 internal sealed class HistoryReader(ReadableEngine readable, long cacheBytesMax)
 {
@@ -30,8 +30,8 @@ internal sealed class HistoryReader(ReadableEngine readable, long cacheBytesMax)
     }
 
     /// <summary>
-    /// Reads a watcher's next events. Large revisions are read one at a time, since many watchers may need the same one
-    /// at once.
+    /// Reads a watcher's next events. A large revision is read under a lock, by one watcher at a time, because many
+    /// watchers may need that revision at the same moment.
     /// </summary>
     private HistoryResult? Query(Watcher watcher, IEngineView view, int bytesMax)
     {

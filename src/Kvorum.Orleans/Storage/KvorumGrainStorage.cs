@@ -9,18 +9,23 @@ namespace Kvorum.Orleans;
 /// Stores each grain state under the key <c>state/TYPE/KEY/NAME</c>, with the serializer's output as its value.
 /// </summary>
 /// <remarks>
-/// A write is one transaction that is conditional on the ETag. If its outcome is unknown, or it is cancelled after
-/// being sent, the grain keeps its old ETag. At most one of that write and the grain's next write is therefore applied.
-/// The exception is a first write followed by a clear with <c>DeleteStateOnClear</c>: deleting a missing key changes
-/// nothing, so the first write may still be applied.
+/// Each write is one transaction that succeeds only if the ETag matches. If a write's outcome is unknown, or the write
+/// is cancelled after being sent, the grain keeps its old ETag. The grain's next write then uses the same ETag, so at
+/// most one of the two writes is applied. There is one exception: a grain's first write, followed by a clear with
+/// <c>DeleteStateOnClear</c>. Deleting a missing key changes nothing, so the first write may still be applied
+/// afterwards.
 /// </remarks>
 internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
-    /// <summary>The size of a transaction without the value and the two copies of the key.</summary>
+    /// <summary>
+    /// The encoding overhead of a write transaction, in bytes. It excludes the value and the key, which appears twice
+    /// in the transaction.
+    /// </summary>
     private const int EnvelopeBytes = 64;
 
     /// <summary>
-    /// The marker for cleared state. It cannot be empty, because some serializers encode default state that way.
+    /// The value stored for a grain whose state has been cleared. An empty value cannot be used for this, because some
+    /// serializers encode a default state as zero bytes.
     /// </summary>
     private static readonly Bytes Cleared = "\0cleared\0";
 

@@ -41,7 +41,7 @@ public sealed record SnapshotTransfer(NodeId Peer, EntryId LastIncluded, bool Is
 /// <param name="Index">The log index of the membership.</param>
 public sealed record MembershipChanged(LogIndex Index, Membership Membership) : RaftEvent;
 
-/// <summary>A membership is known to be committed.</summary>
+/// <summary>This node has learned that a membership entry is committed.</summary>
 public sealed record MembershipCommitted(LogIndex Index, Membership Membership) : RaftEvent;
 
 /// <summary>A membership notice from a peer showed that this node was removed from the cluster.</summary>

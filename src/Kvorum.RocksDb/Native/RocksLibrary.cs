@@ -92,5 +92,5 @@ public static class RocksLibrary
     }
 }
 
-/// <summary>RocksDB is not installed; the message names the package.</summary>
+/// <summary>Thrown if no usable RocksDB library is installed. The message says what to install.</summary>
 public sealed class RocksMissingException(string message) : IOException(message);

@@ -3,9 +3,9 @@ using Kvorum.Node;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Copies the leader's applied log from its disk to the archive. It keeps only its position in memory, so a slow
-/// archive builds no backlog there. Committed entries are the same on every leader, so files of two leaders may overlap
-/// but never conflict.
+/// Copies applied log entries from the leader's disk to the backup archive. Only the current log position is kept in
+/// memory, so a slow archive does not increase memory use. Committed entries are the same on every leader, so the files
+/// written by two leaders may overlap but never conflict.
 /// </summary>
 internal sealed class LogShipper(ArchiveTarget target)
 {
@@ -17,10 +17,16 @@ internal sealed class LogShipper(ArchiveTarget target)
     private static readonly TimeSpan HeartbeatInterval = ArchiveSettings.IntervalMax;
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>If no file is added to a timeline for this long, no cluster is writing it.</summary>
+    /// <summary>
+    /// If no file is added to a timeline (a cluster's sequence of archive files) for this long, no running cluster is
+    /// writing to that timeline.
+    /// </summary>
     private static readonly TimeSpan SilenceMax = HeartbeatInterval + TimeSpan.FromSeconds(2);
 
-    /// <summary>How long a stopping leader waits for a quorum before it gives up on its final heartbeat file.</summary>
+    /// <summary>
+    /// How long a leader that is shutting down waits for a quorum in order to write its last heartbeat file (an archive
+    /// file that records only the time).
+    /// </summary>
     private static readonly TimeSpan LastBeatMax = TimeSpan.FromSeconds(1);
 
     private readonly IArchiveStore _store = target.Store;
@@ -30,12 +36,12 @@ internal sealed class LogShipper(ArchiveTarget target)
     private ulong _term;
     private Timeline? _timeline;
 
-    /// <summary>The newest file; null until the archive has been listed.</summary>
+    /// <summary>The newest file in the archive; null until the archive's files have been listed.</summary>
     private ArchiveFile? _tip;
     private int _filesInGroup;
     private long _writtenAt;
 
-    /// <returns>The pause before the next step.</returns>
+    /// <returns>How long the caller should wait before calling this method again.</returns>
     public TimeSpan Step(CancellationToken cancel)
     {
         var status = target.Node.Status;
@@ -51,8 +57,9 @@ internal sealed class LogShipper(ArchiveTarget target)
         if (status.Term != _term || _tip is null || _progress.Current.Timeline is null
             || (hasWork && !_store.Exists(_tip.Name, cancel)))
         {
-            // List the archive again to find where to continue. The last file can vanish: a lost mount looks like an
-            // empty archive, and when the mount returns, the files written meanwhile are hidden.
+            // List the archive again to find where to continue. This is also needed if the last file written has
+            // vanished. That happens when the archive's volume is unmounted, and again when it is remounted, which
+            // hides the files written to the bare mount point in between.
             _term = status.Term;
             _tip = null;
             _progress.Reset(null);
@@ -88,8 +95,8 @@ internal sealed class LogShipper(ArchiveTarget target)
             limit.CancelAfter(LastBeatMax);
             WriteHeartbeat(_tip, limit.Token);
 
-            // If an entry was applied meanwhile, no heartbeat was written. Shipping that entry records the time
-            // instead.
+            // WriteHeartbeat writes nothing if another entry was applied in the meantime. Archive that entry, since its
+            // file records the current time just as a heartbeat file would.
             ShipAll(cancel);
         }
     }
@@ -135,7 +142,8 @@ internal sealed class LogShipper(ArchiveTarget target)
             .Select(timeline => (Timeline: timeline, Tip: timeline.Tip(cancel)))
             .Where(one => one.Tip is not null).OrderByDescending(one => one.Tip?.File.Last).ToList();
 
-        // Catch up after listing, so that this node has applied everything that an earlier leader archived.
+        // After listing the archive, wait until this node has applied every acknowledged write. It has then applied
+        // everything that an earlier leader wrote to the listed files.
         target.CatchUp(cancel);
         var own = tips.Find(one =>
             one.Tip is { } tip && IsOwn(tip.File, cancel) && !IsWrittenElsewhere(one.Timeline, tip.File, cancel));
@@ -143,8 +151,9 @@ internal sealed class LogShipper(ArchiveTarget target)
             own.Tip?.File.Time ?? tips.Max(one => one.Tip?.File.Time)
             ?? (all is [.., var former] ? former.Tip(cancel)?.File.Time : null) ?? target.Now);
 
-        // Continue this cluster's timeline if there is one. Otherwise reuse the timeline created earlier if it is still
-        // empty, or create a new one. An unusable timeline is left untouched.
+        // Choose the timeline (sequence of archive files) to write to. Prefer the one that already holds this cluster's
+        // log. Otherwise reuse the timeline that this node created earlier, if it is still empty, or else create a new
+        // one. Never modify a timeline that cannot be continued.
         var timeline = own.Tip is not null ? own.Timeline
             : _timeline is { } known && !tips.Exists(one => one.Timeline == known) ? known
             : Timeline.Create(_store, cluster, target.Now);
@@ -170,9 +179,12 @@ internal sealed class LogShipper(ArchiveTarget target)
     }
 
     /// <summary>
-    /// Writes a timeline's first file, and warns if the cluster seems to have had an earlier timeline.
+    /// Writes the first file of a new timeline (a cluster's sequence of archive files). Logs a warning if the cluster
+    /// seems to have had an earlier timeline.
     /// </summary>
-    /// <param name="unusable">Timelines that have this cluster's id but cannot be continued.</param>
+    /// <param name="unusable">
+    /// The names of timelines that have this cluster's id, but to which this node cannot append.
+    /// </param>
     private ArchiveFile Begin(Timeline timeline, string[] unusable, CancellationToken cancel)
     {
         var last = LastOwnMark();
@@ -199,8 +211,8 @@ internal sealed class LogShipper(ArchiveTarget target)
     }
 
     /// <summary>
-    /// Whether a file belongs to this cluster's history. The cluster id is not enough: a restored, recreated or
-    /// rolled-back cluster can have the same id and different entries.
+    /// Whether an archive file holds entries of this cluster's log. Comparing cluster ids is not enough: a restored,
+    /// recreated or rolled-back cluster can have the same id but different entries.
     /// </summary>
     private bool IsOwn(ArchiveFile tip, CancellationToken cancel)
     {
@@ -211,14 +223,14 @@ internal sealed class LogShipper(ArchiveTarget target)
         }
         catch (ArchiveException)
         {
-            return false; // Damaged, or written with another key.
+            return false; // The file is damaged, or was written with a different encryption key.
         }
     }
 
     /// <summary>
-    /// Whether another running cluster is writing the timeline. The check takes seconds, so it runs only if the
-    /// timeline's recorded member addresses lack this node's. In that case this node has either moved, or runs on a
-    /// copy of a disk whose original is still in use.
+    /// Whether another running cluster is writing to this timeline (sequence of archive files). The check takes
+    /// seconds, so it is skipped if this node's address is among the member addresses recorded in the timeline. If the
+    /// address is missing, this node either has moved, or runs on a copy of a disk whose original is still in use.
     /// </summary>
     private bool IsWrittenElsewhere(Timeline timeline, ArchiveFile tip, CancellationToken cancel)
     {
@@ -228,8 +240,8 @@ internal sealed class LogShipper(ArchiveTarget target)
             return false;
         }
 
-        // Wait for two new files. The first could be the former leader's final write; only a running cluster adds a
-        // second.
+        // Wait for two new files to appear in the archive. One new file could be the former leader's final write, but a
+        // second proves that a running cluster is writing there.
         var first = WaitAndReadTip();
         if (first == tip)
         {
@@ -271,8 +283,8 @@ internal sealed class LogShipper(ArchiveTarget target)
             return waiting.Length > marks.Length;
         }
 
-        // Entries could not be read. Either they were truncated, which is a gap, or the leader applied them before its
-        // own disk had them.
+        // Some entries could not be read from disk. If log compaction has removed them, record a gap in the archive.
+        // Otherwise the leader applied them before they reached its own disk, and a later attempt will find them.
         if (read < node.Status.LogStartIndex)
         {
             end = LastOwnMark();
@@ -283,8 +295,8 @@ internal sealed class LogShipper(ArchiveTarget target)
 
         return true;
 
-        // Write each batch's mark (its end position and time) before its entries, so that a restore knows their time
-        // before it applies them.
+        // Before each batch of entries, write its LogMark, which holds the batch's last index and its time. A restore
+        // then knows the time of the entries before it applies them.
         bool WriteEntries(ArchiveWriter writer)
         {
             var next = 0;

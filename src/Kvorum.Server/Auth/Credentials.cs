@@ -13,7 +13,9 @@ internal readonly struct Credentials(string? header, string? commonName)
     private const string BasicPrefix = "Basic ";
     private const string Bearer = "Bearer";
 
-    /// <summary>A token, with or without its scheme, or Basic credentials.</summary>
+    /// <summary>
+    /// The authorization header: a token, with or without the "Bearer" prefix, or HTTP Basic credentials.
+    /// </summary>
     public string? Header { get; } = header;
 
     /// <summary>The common name of a verified client certificate. It is used only if there is no header.</summary>
@@ -36,7 +38,8 @@ internal readonly struct Credentials(string? header, string? commonName)
             : isGateway ? GatewayToken(headers)
             : null;
 
-        // Ignore the certificate on cross-origin requests, because a browser also presents it for other sites' pages.
+        // Ignore the client certificate on cross-origin requests. A browser also presents its certificate on requests
+        // made by other sites' pages.
         var usesCertificate = header is null && trustsCertificate && !isGateway
             && headers["Sec-Fetch-Site"] is not ["cross-site" or "same-site"];
         return new Credentials(header, usesCertificate ? http.Features.Get<VerifiedClient>()?.CommonName : null)
@@ -58,8 +61,8 @@ internal readonly struct Credentials(string? header, string? commonName)
     }
 
     /// <summary>
-    /// Reads a JSON gateway token from its header, or from the WebSocket subprotocol, which is a browser's only way to
-    /// send it.
+    /// Reads the token of a JSON gateway request, from either the <c>Grpc-Metadata-Token</c> header or the WebSocket
+    /// subprotocol header. A browser that opens a WebSocket can send a token only as a subprotocol.
     /// </summary>
     private static string? GatewayToken(IHeaderDictionary headers) =>
         headers["Grpc-Metadata-Token"] is [{ Length: > 0 } token, ..] ? token

@@ -67,7 +67,10 @@ internal sealed class ClusterMonitor : IAsyncDisposable
         while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false));
     }
 
-    /// <summary>Keeps one event reader per other member as members are added, removed or change address.</summary>
+    /// <summary>
+    /// Runs one reader for the event feed of each other member. Starts and stops the readers as members are added, are
+    /// removed or change their address.
+    /// </summary>
     private async Task FollowMembersAsync(CancellationToken stop)
     {
         var directory = _context.Members;

@@ -51,16 +51,17 @@ internal static class DashboardLimits
     /// <summary>The delay before reconnecting to a node.</summary>
     public static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How far in the past a stream starts by default.</summary>
+    /// <summary>How much past history a new event stream includes by default.</summary>
     public static readonly TimeSpan BeginSpan = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// How long events are kept for newly opened pages. It exceeds <see cref="BeginSpan"/> by more than the interval of
-    /// a node's full-state events, so the backlog always includes one.
+    /// How long events are kept for replay to newly opened dashboard pages. Each node periodically sends an event with
+    /// its full state. This duration exceeds <see cref="BeginSpan"/> by more than that period, so the kept events
+    /// always include a full state to start from.
     /// </summary>
     public static readonly TimeSpan BacklogSpan = TimeSpan.FromSeconds(45);
 
-    /// <summary>The interval between diagnoses of the cluster.</summary>
+    /// <summary>How often the dashboard checks the cluster for problems to display.</summary>
     public static readonly TimeSpan FindingsInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>The interval between checks for membership changes.</summary>

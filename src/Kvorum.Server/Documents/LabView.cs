@@ -24,7 +24,7 @@ internal sealed record LabMember(string Name, string? Url, int? Pid, bool Up, st
 }
 
 /// <summary>A fault that was injected into the lab's cluster.</summary>
-/// <param name="Text">A description without a subject, such as "cuts n1 → n2".</param>
+/// <param name="Text">A verb phrase that describes the fault, such as "cuts n1 → n2".</param>
 /// <param name="Until">When the fault expires; null if it lasts until it is ended.</param>
 /// <param name="Ended">Whether the fault has ended. Set only in a <see cref="LabState"/>.</param>
 internal sealed record LabFault(
@@ -35,7 +35,10 @@ internal sealed record LabFault(
     [property: JsonConverter(typeof(MillisecondsConverter))] DateTimeOffset? Until = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] bool? Ended = null);
 
-/// <summary>The last field of the response to a lab change: the nodes that could not be notified.</summary>
+/// <summary>
+/// Lists the nodes that could not be told about a change to the injected faults. It is the last field of the response
+/// to that change.
+/// </summary>
 internal sealed record LabDelivery(IReadOnlyList<string>? Missed = null);
 
 /// <summary>The response of <c>POST /lab/nodes</c>.</summary>
@@ -47,7 +50,7 @@ internal sealed record LabState(
     string Name, int Pid, bool Running, [property: JsonConverter(typeof(MillisecondsConverter))] DateTimeOffset Now,
     IReadOnlyList<LabFault> Faults);
 
-/// <summary>A time in UTC with three decimal places.</summary>
+/// <summary>Converts times to and from JSON, writing them in UTC with millisecond precision.</summary>
 internal sealed class MillisecondsConverter : JsonConverter<DateTimeOffset>
 {
     public override DateTimeOffset Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>

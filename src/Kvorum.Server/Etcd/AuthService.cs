@@ -59,8 +59,9 @@ internal sealed class AuthService(EtcdNode node)
     /// </summary>
     private async ValueTask<V3.AuthEnableResponse> ChangeAsync(AuthChange change, GrpcCall call)
     {
-        // Until the cluster version supports authentication, no users or roles exist, so the outcome of most changes is
-        // known without proposing them. Only adding a user or role is proposed, and needs the new version.
+        // No users or roles can exist until the cluster version supports authentication. Until then, answer most
+        // changes directly, because their outcome is already known. Only a request to add a user or role is proposed,
+        // and that request requires the newer cluster version.
         var status = node.Status.RequiredVersion >= ClusterVersion.Authentication ? null : change.Action switch
         {
             AuthAction.AddUser or AuthAction.AddRole => (CommandStatus?)null,
@@ -160,8 +161,8 @@ internal sealed class AuthService(EtcdNode node)
 
         if (hashed.Length == 0)
         {
-            // Store an empty hash, which no password matches. Unlike null, which means no_password, it lets a password
-            // be set later.
+            // Store an empty hash, which no password matches. Do not store null: null means that the user was created
+            // with no_password, and a password could then not be set later.
             return Task.FromResult("");
         }
 

@@ -11,14 +11,16 @@ using QueueKeys = Kvorum.Client.QueueKeys;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Shares one watch on a work queue among all its idle consumers on this node, and wakes them one at a time. With a
-/// watch each, all would receive every item and race for it (<see cref="KvorumMetadata.IdleConsumer"/>). Thread-safe.
+/// Lets all idle consumers of a work queue on this node share one watch, and wakes them one at a time. If each consumer
+/// had its own watch, all of them would be notified of every item and compete for it. See
+/// <see cref="KvorumMetadata.IdleConsumer"/>. Thread-safe.
 /// </summary>
 internal sealed class IdleConsumers(ServerContext context)
 {
     /// <summary>
-    /// The longest queue name for a shared watch, whose keys are not charged to the memory budget. A queue with a
-    /// longer name gets an ordinary watch, whose keys are.
+    /// The longest queue name for which consumers share a watch. A shared watch's key range is not charged to the
+    /// memory budget, so its size must be limited. A queue with a longer name gets an ordinary watch, which is charged
+    /// for its key range.
     /// </summary>
     public const int NameBytesMax = 512;
 
@@ -26,7 +28,8 @@ internal sealed class IdleConsumers(ServerContext context)
     private static readonly TimeSpan WakeInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// One watch per user and queue, so that one user's consumers cannot use up the wake-ups of another's.
+    /// The shared watches, one for each combination of user and queue. Users do not share a watch, so that one user's
+    /// consumers cannot take the wake-ups that another user's consumers need.
     /// </summary>
     private readonly ConcurrentDictionary<(string? User, Bytes Items), SharedWatch> _watches = new();
 
@@ -92,7 +95,8 @@ internal sealed class IdleConsumers(ServerContext context)
                     return null;
                 }
 
-                // The node invokes the callback under its own lock, so the work moves to the thread pool.
+                // The node holds its own lock while it invokes the watch callback, so the callback only queues the work
+                // to the thread pool.
                 _watcher ??= call.Watch(
                     new WatchOptions(keys.Watched.From.Memory, keys.Watched.End.Memory, fromRevision),
                     ready => ThreadPool.UnsafeQueueUserWorkItem(_ => Run(() => Take(ready)), state: null));

@@ -14,8 +14,9 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Sends a range in key order while it is read, so that its memory does not grow with the range. A gRPC message begins
-/// with its length, so a first pass measures the rows; it reads no values.
+/// Streams the rows of a range to the client in key order as they are read, so that memory use does not grow with the
+/// size of the range. A gRPC message begins with its length, so a first pass adds up the rows' sizes, without reading
+/// their values.
 /// </summary>
 internal sealed class RangeSender(
     HttpContext http, GrpcCall call, MethodCounters? counters, RangeQuery query, RangeReader reader)
@@ -35,8 +36,9 @@ internal sealed class RangeSender(
     private const long ScanPageBytesMax = 16 << 20;
 
     /// <summary>
-    /// The size limit of a page's rows. It leaves space for the other fields, so that the message stays within a power
-    /// of two, to which clients round up their buffer.
+    /// The limit on the total size of the rows in one page. It is slightly below a power of two, so that the whole
+    /// message, with its other fields, still fits in that size. Clients round their receive buffer up to a power of
+    /// two.
     /// </summary>
     private const long PageBytesMax = RangeQuery.AnswerBytesMax - 1_024;
 
@@ -55,8 +57,8 @@ internal sealed class RangeSender(
     /// </summary>
     public async Task SendWholeAsync(V3.ResponseHeader header)
     {
-        // etcd's clients get every row that they ask for. Kvorum's clients, which send the hints metadata, limit the
-        // message size and know how to continue after a short page.
+        // Send an etcd client every row that it asks for. Limit the message size only for Kvorum's own clients, which
+        // can fetch the rest after a short page. They are recognized by the KvorumMetadata.Hints header.
         var size = call.Metadata(KvorumMetadata.Hints) is { } hints
             ? new Size(query.KeysOnly, PageBytesOf(hints), RangeQuery.LimitMax, RangeQuery.AnswerBytesMax)
             : new Size(query.KeysOnly, MessageBytesMax);
@@ -80,8 +82,8 @@ internal sealed class RangeSender(
             reader.LimitHold();
             await call.Caller.RequireAsync(AccessRequirement.Read(query.Key, query.RangeEnd)).ConfigureAwait(false);
 
-            // Keep each chunk small enough to be written in one step. A slow client then blocks the sender between
-            // messages, where an error status can still be sent.
+            // Keep each message small enough to be written with one flush. A slow client then blocks the sender only
+            // between messages, where it is still possible to send an error status.
             var size = new Size(query.KeysOnly, StepBytes, ChunkRowsMax) { EndsAtLargeValue = true };
             (var end, size) = await MeasureAsync(cursor, size).ConfigureAwait(false);
             await SendAsync(cursor, size, end.IsDone ? SummaryOf(end, header) : new(), isChunk: true)
@@ -92,8 +94,8 @@ internal sealed class RangeSender(
 
     /// <summary>Chooses the size limit of a response to one of Kvorum's clients.</summary>
     /// <param name="hints">
-    /// The client's hints metadata. Clients up to 0.3 send "1"; they do not mark a scan's first page, so it is
-    /// recognized by its limit of 1,000.
+    /// The value of the <c>KvorumMetadata.Hints</c> header. Clients up to version 0.3 send "1". Those clients do not
+    /// flag the first page of a scan, so that request is recognized by its limit of 1,000 rows.
     /// </param>
     private long PageBytesOf(string hints) => (hints, query) switch
     {
@@ -171,8 +173,8 @@ internal sealed class RangeSender(
     }
 
     /// <summary>
-    /// Writes the frame header and the response header. The rows can be appended, because a protobuf message is the
-    /// concatenation of its fields.
+    /// Writes the gRPC frame header and the etcd response header. The caller then appends the encoded rows, which is
+    /// valid because a protobuf message is just the concatenation of its fields.
     /// </summary>
     private static void WriteFrameStart(PipeWriter output, V3.RangeResponse summary, int rowBytes, bool isChunk)
     {
@@ -292,7 +294,10 @@ internal sealed class RangeSender(
         }
     }
 
-    /// <summary>Encodes the rows of one step. A large value ends the step, and the caller sends it.</summary>
+    /// <summary>
+    /// Encodes about <c>StepBytes</c> of rows, the amount written between two flushes. Stops early at a large value,
+    /// which it leaves in <c>LargeValue</c> for the caller to send.
+    /// </summary>
     private struct FrameStep(IBufferWriter<byte> output, bool isKeysOnly, long rows) : IRowVisitor
     {
         public long RowsLeft = rows;
@@ -314,7 +319,7 @@ internal sealed class RangeSender(
         }
     }
 
-    /// <summary>Copies one step's rows.</summary>
+    /// <summary>Copies about <c>StepBytes</c> of rows into protobuf message objects.</summary>
     private struct MessageStep(bool isKeysOnly, long rowsMax) : IRowVisitor
     {
         public readonly List<V3.KeyValue> Rows = [];

@@ -22,8 +22,8 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         ReadAsync(parser, isOnly: true, CancellationToken.None)!;
 
     /// <summary>
-    /// Sends a unary response. It is buffered and flushed together with the trailers, unless it is large or clients
-    /// have left too many responses unread.
+    /// Sends the response of a unary call. Normally the response is buffered, and flushed together with the trailers.
+    /// It is not buffered if it is large, or if too many buffered responses are still waiting for clients to read them.
     /// </summary>
     public override ValueTask SendOnlyAsync(IMessage message, GrpcCall call)
     {
@@ -35,7 +35,7 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
 
         if (bytes > MemoryCosts.IncludedBytes)
         {
-            // Request one buffer for the whole frame, so that the memory pool accounts for it as a response.
+            // Request one buffer for the whole frame. The memory pool then counts that buffer as response memory.
             _output.GetSpan(GrpcFraming.HeaderBytes + bytes);
         }
 
@@ -133,8 +133,8 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         }
         catch (IOException gone) when (gone is not BadHttpRequestException)
         {
-            // Report the disconnection as a cancellation. The read fails before RequestAborted fires, so it would
-            // otherwise be logged as a server error.
+            // Report the client's disconnection as a cancellation. The read fails before RequestAborted is cancelled,
+            // so the IOException would otherwise be logged as a server error.
             throw new OperationCanceledException("The client disconnected.", gone);
         }
         finally

@@ -40,7 +40,9 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
             .Concat(HasLedThroughout ? samples[^1].RoundTripsMs.Keys.Select(Latency).OfType<Finding>() : []);
     }
 
-    /// <summary>The most specific reason why requests to this node fail.</summary>
+    /// <summary>
+    /// Returns the most specific finding that explains why requests to this node are failing; null if there is none.
+    /// </summary>
     private Finding? Unavailable()
     {
         if (_now.Mending is null && Lasts(status => ReferenceEquals(status, _now)))
@@ -84,9 +86,9 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
     }
 
     /// <summary>
-    /// Counts the seconds in which requests failed. If the node has had a leader ever since it first found one,
-    /// failures from before it had a leader and had applied anything are ignored. Health probes cause such failures
-    /// after every start, and while a new member receives its snapshot.
+    /// Counts the seconds in which requests failed. Ignores failures during startup, before the node knew a leader and
+    /// had applied an entry, unless the node has lost its leader since. Health probes cause such failures after every
+    /// start, and while a new member is receiving its snapshot.
     /// </summary>
     private int SecondsFailing()
     {
@@ -135,8 +137,9 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
         : null;
 
     /// <summary>
-    /// Reports a disk that was slow in nearly every second. A second is slow if too many of the log syncs that finished
-    /// in it were slow, or if a slow sync was still running at its end.
+    /// Reports the disk as slow if it was slow in nearly all of the sampled one-second intervals. An interval counts as
+    /// slow if too many of the log syncs that finished during it were slow, or if a slow sync was still running when it
+    /// ended.
     /// </summary>
     private Finding? SlowDisk()
     {

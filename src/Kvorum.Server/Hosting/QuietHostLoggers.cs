@@ -18,8 +18,8 @@ internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
     private const string KestrelCategory = "Microsoft.AspNetCore.Server.Kestrel";
 
     /// <summary>
-    /// The event id of Kestrel's warning "HTTP/2 is not enabled …". It is wrong here, because our own middleware
-    /// handles TLS and protocol detection.
+    /// The event id of Kestrel's warning "HTTP/2 is not enabled …". The warning is suppressed because it does not
+    /// apply: Kvorum's own middleware handles TLS and protocol detection.
     /// </summary>
     private const int Http2IsNotEnabled = 64;
 
@@ -60,7 +60,8 @@ internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
             LogLevel logLevel, EventId eventId, TState state, Exception? exception,
             Func<TState, Exception?, string> formatter)
         {
-            // A client that failed the keep-alive probes is routine, and not worth a stack trace.
+            // Do not log the SocketException for a client that has stopped answering TCP keep-alive probes. That is
+            // routine, and not worth a stack trace.
             var hasVanished = logLevel is LogLevel.Warning && exception is SocketException;
             if (!refusals.TryTake(eventId, state, exception) && logLevel >= LogLevel.Warning
                 && inner.IsEnabled(logLevel)

@@ -10,7 +10,8 @@ internal static class MemberOrigins
     /// <summary>Returns the other members' advertised client URLs that the caller's browser can use.</summary>
     public static IEnumerable<Uri> Of(MemberDirectory directory, HttpRequest request)
     {
-        // Offer loopback URLs only to a local browser. For a remote one, they would lead to its own machine.
+        // Return other members' loopback URLs only if the browser runs on this machine. In a remote browser, a loopback
+        // URL would point to the browser's own machine.
         var isLocal = Uri.TryCreate($"http://{request.Host}", UriKind.Absolute, out var own)
             && OptionCheck.IsLoopback(own);
         return directory.Status.Members.Where(member => member.Node != directory.Self.Node)

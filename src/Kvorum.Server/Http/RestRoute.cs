@@ -18,15 +18,18 @@ internal enum Verbs
 }
 
 /// <summary>
-/// One row of the route table. Rows may share a template. The first of them then decides which paths match, and which
-/// access rule applies to unsupported methods.
+/// One entry of the REST route table. If several routes share a path template, the first route decides which paths
+/// match, and its access rule applies to HTTP methods that none of the routes supports.
 /// </summary>
 /// <param name="Template">
-/// <c>{name}</c> matches one non-empty segment, and a final <c>{*name}</c> the rest of the path, even if it is empty.
+/// The path template. <c>{name}</c> matches one non-empty segment. A final <c>{*name}</c> matches the rest of the path,
+/// which may be empty.
 /// </param>
 internal sealed record RestRoute(Verbs Verbs, string Template, Access Access, RestHandler Handler)
 {
-    /// <summary>The path in the OpenAPI document, in spans and in the audit log.</summary>
+    /// <summary>
+    /// The route's path as it appears in the OpenAPI document, in tracing spans and in the audit log.
+    /// </summary>
     public string Name { get; } = Template.Replace("{*", "{", StringComparison.Ordinal);
 
     /// <summary>

@@ -1,8 +1,9 @@
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// This node's copy of the cluster's faults, which also expires them. Nodes exchange their full lists, and an ended
-/// fault wins over an active one, so the order of exchanges does not matter. Thread-safe.
+/// Keeps this node's copy of the list of faults injected into the cluster, and ends faults when they expire. Nodes
+/// exchange their full lists. A fault counts as ended if either list says so, which makes the order of exchanges
+/// irrelevant. Thread-safe.
 /// </summary>
 internal sealed class FaultRegistry : IDisposable
 {
@@ -48,7 +49,7 @@ internal sealed class FaultRegistry : IDisposable
             if (duration is null && Active.FirstOrDefault(fault => fault.HasTargetOf(spec) && fault.Until is null
                 && fault.Amount == spec.Amount && spec.Kind.Target is FaultTarget.Nodes) is { } same)
             {
-                return same; // Repeating a permanent node fault changes nothing.
+                return same; // This fault is already active on the same nodes with no end time.
             }
 
             if (Active.Count(fault => !fault.HasTargetOf(spec)) >= LabLimits.FaultsMax)
@@ -84,7 +85,10 @@ internal sealed class FaultRegistry : IDisposable
         return ended;
     }
 
-    /// <summary>Ends the matching faults for one node. They continue for their other nodes.</summary>
+    /// <summary>
+    /// Removes one node from the active faults that match the predicate. A fault that also affects other nodes stays in
+    /// effect on those nodes.
+    /// </summary>
     public void Release(string node, Func<Fault, bool> applies)
     {
         lock (_lock)
@@ -147,7 +151,9 @@ internal sealed class FaultRegistry : IDisposable
 
     public void Dispose() => _expiry.Dispose();
 
-    /// <summary>The current time, truncated to the milliseconds that are sent to other nodes.</summary>
+    /// <summary>
+    /// The current time, truncated to whole milliseconds, because times are sent to other nodes with that precision.
+    /// </summary>
     private DateTimeOffset Now() => DateTimeOffset.FromUnixTimeMilliseconds(_time.GetUtcNow().ToUnixTimeMilliseconds());
 
     private void Expire()
@@ -201,8 +207,8 @@ internal sealed class FaultRegistry : IDisposable
     }
 
     /// <summary>
-    /// Returns the sequence number of a fault that this node created, or 0. A restarted node uses it to avoid reusing
-    /// ids.
+    /// Returns the sequence number in a fault's id if this node created the fault, and 0 otherwise. After a restart,
+    /// the node uses these numbers to avoid reusing an id.
     /// </summary>
     private int NumberOf(Fault fault)
     {

@@ -18,7 +18,7 @@ internal sealed class FaultyDisk
         Lab = new NodeLab { BeforeSync = WaitOrFail, IsDiskFull = () => _isFull };
     }
 
-    /// <summary>The hooks to pass to the node.</summary>
+    /// <summary>The fault-injection hooks to pass to the node when it is opened.</summary>
     public NodeLab Lab { get; }
 
     /// <summary>Whether a sync failure was injected since the node was opened.</summary>

@@ -6,7 +6,10 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class HeapLimit(TimeProvider time)
 {
-    /// <summary>While memory is withheld from clients, the heap is measured this often.</summary>
+    /// <summary>
+    /// The interval at which a garbage collection is forced to measure the heap, as long as <c>UnaccountedBytes</c> is
+    /// above 0.
+    /// </summary>
     private static readonly TimeSpan MeasureInterval = TimeSpan.FromSeconds(2);
 
     private long _freeBytesMin = long.MaxValue;
@@ -14,7 +17,10 @@ internal sealed class HeapLimit(TimeProvider time)
     private long _requestedAtIndex;
     private long _requestedAt;
 
-    /// <summary>The extra bytes that clients and history must leave free to make up for untracked memory.</summary>
+    /// <summary>
+    /// A safety margin for heap usage that the memory budget does not track. This many bytes are withheld from the
+    /// memory available for clients and for key history.
+    /// </summary>
     public long UnaccountedBytes { get; private set; }
 
     /// <param name="unusedBytes">The bytes that clients could still reserve, according to the budget.</param>
@@ -32,7 +38,8 @@ internal sealed class HeapLimit(TimeProvider time)
             Measured(full.PromotedBytes, unusedBytes, bytesMax);
         }
 
-        // Only a full collection tells live objects from garbage.
+        // If the heap looks nearly full, request a full collection. Only a full collection shows how much of the heap
+        // is live objects and how much is garbage.
         var seemsFull = mayShrink && last.HeapSizeBytes - last.FragmentedBytes > bytesMax / 8 * 7
             && last.Index > full.Index && full.Index >= _requestedAtIndex;
         if (seemsFull || (UnaccountedBytes > 0 && time.GetElapsedTime(_requestedAt) > MeasureInterval))
@@ -44,10 +51,11 @@ internal sealed class HeapLimit(TimeProvider time)
     }
 
     /// <summary>
-    /// Forces a compacting collection after much history has been dropped. Dropped history is garbage in large arrays,
-    /// whose memory stays committed; a connection's small allocations would fail before the collector releases it.
+    /// Forces a compacting garbage collection after a large amount of key history has been discarded. That history was
+    /// held in large arrays, whose memory stays committed until such a collection. Without the collection, small
+    /// allocations for connections could fail first.
     /// </summary>
-    /// <param name="freeBytes">The bytes that the stored state leaves for clients.</param>
+    /// <param name="freeBytes">The memory that remains for clients after the stored state is subtracted.</param>
     /// <param name="isNeeded">Whether connections are about to use that memory.</param>
     public void CollectDropped(long freeBytes, bool isNeeded)
     {
@@ -60,8 +68,9 @@ internal sealed class HeapLimit(TimeProvider time)
     }
 
     /// <summary>
-    /// Updates <see cref="UnaccountedBytes"/>. Once live objects exceed 7/8 of the heap limit, enough memory is
-    /// withheld to cap them at 13/16, until they fall to 3/4.
+    /// Updates <see cref="UnaccountedBytes"/> after a full collection. Once live objects exceed 7/8 of the heap limit,
+    /// it is set high enough that live objects plus the memory that clients can still reserve stay within 13/16 of the
+    /// limit. It returns to 0 when live objects fall to 3/4 of the limit.
     /// </summary>
     /// <param name="liveBytes">The bytes that survived a full collection.</param>
     internal void Measured(long liveBytes, long unusedBytes, long bytesMax)

@@ -10,31 +10,47 @@ internal enum Pool
     Requests,
 }
 
-/// <summary>What memory is reserved for. The first three are in <see cref="Pool.Connections"/>.</summary>
+/// <summary>
+/// The purposes for which memory is reserved. The first three values are charged to <see cref="Pool.Connections"/>, and
+/// the rest to <c>Pool.Requests</c>.
+/// </summary>
 internal enum MemoryUse
 {
     /// <summary>Open client connections.</summary>
     Connections,
 
-    /// <summary>Lease renewal streams.</summary>
+    /// <summary>Memory for lease keep-alive streams.</summary>
     Renewals,
 
-    /// <summary>Other calls without a time limit, and their state: watches, lock waiters and dashboards.</summary>
+    /// <summary>
+    /// Memory for long-running calls other than lease keep-alives, and for their state: watches, lock waiters and
+    /// dashboards.
+    /// </summary>
     Streams,
 
-    /// <summary>The fixed cost of requests in progress.</summary>
+    /// <summary>The fixed amount of memory reserved for each request in progress.</summary>
     Requests,
 
-    /// <summary>The fixed cost of health checks, metrics requests and snapshot downloads.</summary>
+    /// <summary>
+    /// The fixed amount of memory reserved for each health check, metrics request and snapshot download.
+    /// </summary>
     Operations,
 
-    /// <summary>Bodies and responses up to <see cref="MemoryCosts.SmallPayloadBytes"/>, and renewals.</summary>
+    /// <summary>
+    /// Memory for request bodies and responses of up to <see cref="MemoryCosts.SmallPayloadBytes"/>, and for batches of
+    /// lease renewals.
+    /// </summary>
     Small,
 
-    /// <summary>Larger request bodies, with their copies.</summary>
+    /// <summary>
+    /// Memory for request bodies too large for <c>Small</c>, including the copies made while handling them.
+    /// </summary>
     Bodies,
 
-    /// <summary>Larger responses and watch events, until their clients have read them.</summary>
+    /// <summary>
+    /// Memory for watch events, and for responses too large for <c>Small</c>. It is held until the client has read
+    /// them.
+    /// </summary>
     Responses,
 
     /// <summary>The data that the web server buffers for requests that are waiting for memory.</summary>

@@ -10,7 +10,10 @@ internal sealed class MirrorRoutes(MirrorStatusPublisher? mirror)
 {
     public RestRoute[] Routes() => [new(Verbs.Post, "/v1/mirror/compare", Access.Root, PostAsync)];
 
-    /// <summary>Schedules a comparison and responds at once. The result appears in the node's status.</summary>
+    /// <summary>
+    /// Schedules a comparison of the Redis mirror with this node's store, and responds without waiting for it. The
+    /// result appears in the node's status.
+    /// </summary>
     private async Task PostAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);

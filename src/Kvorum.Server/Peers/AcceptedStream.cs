@@ -2,7 +2,10 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Kvorum.Server;
 
-/// <summary>An accepted connection as a stream, for one writer at a time. Disposing aborts the connection.</summary>
+/// <summary>
+/// Wraps an accepted connection in a <c>Stream</c> that allows one write at a time. Disposing the stream aborts the
+/// connection.
+/// </summary>
 internal sealed class AcceptedStream(ConnectionContext connection) : Stream
 {
 #pragma warning disable CA2213 // Neither field holds an unmanaged resource, and a write may outlast disposal.
@@ -24,7 +27,10 @@ internal sealed class AcceptedStream(ConnectionContext connection) : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Waits for a pending write and refuses later ones, so that the listener may release the pipes.</summary>
+    /// <summary>
+    /// Waits for any write in progress to finish, and prevents further writes. After that, Kestrel can safely release
+    /// the connection's pipes.
+    /// </summary>
     public Task EndWritesAsync() => _turn.WaitAsync(CancellationToken.None);
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>

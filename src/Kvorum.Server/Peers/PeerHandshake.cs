@@ -8,12 +8,16 @@ namespace Kvorum.Server;
 /// <param name="Error">Null if the hello and its text were intact.</param>
 /// <param name="ErrorVerdict">The verdict to respond with if there is an error.</param>
 /// <param name="IsPeer">
-/// Whether the input began with the peer protocol's magic bytes, so that the sender can parse a refusal.
+/// Whether the input began with the peer protocol's magic bytes. If so, the sender speaks that protocol and can parse a
+/// refusal.
 /// </param>
 internal readonly record struct ReceivedHello(
     PeerHello Hello, string ClientUrls, string? Error, PeerVerdict ErrorVerdict, bool IsPeer)
 {
-    /// <summary>The text ended with <see cref="PeerWire.ReverseLine"/>.</summary>
+    /// <summary>
+    /// Whether the hello's text ended with <see cref="PeerWire.ReverseLine"/>, which offers or requests a connection on
+    /// which the listening side sends.
+    /// </summary>
     public bool IsReverse { get; init; }
 
     public ProcessLine Process { get; init; } = ProcessLine.None;
@@ -24,7 +28,10 @@ internal readonly record struct ReceivedHello(
         new(default, "", error, verdict, isPeer);
 }
 
-/// <summary>Reads and validates hellos. Both the dialler and the listener use it.</summary>
+/// <summary>
+/// Reads and validates the hello message with which a peer handshake begins. Both the connecting and the listening node
+/// use this class.
+/// </summary>
 internal static class PeerHandshake
 {
     /// <summary>The reason text that accompanies <see cref="PeerVerdict.Foreign"/>.</summary>
@@ -37,7 +44,10 @@ internal static class PeerHandshake
     /// </summary>
     public static PeerHello WhoIsThere => default;
 
-    /// <summary>Reads a hello and the text block after it, which holds the client URLs and optional lines.</summary>
+    /// <summary>
+    /// Reads a peer's hello (the first message of the handshake) and the text block that follows it. The text holds the
+    /// peer's client URLs, and may have further optional lines.
+    /// </summary>
     /// <exception cref="IOException">The other end closed the connection.</exception>
     public static async ValueTask<ReceivedHello> ReadSpeakerAsync(PipeReader input, CancellationToken cancel)
     {
@@ -72,7 +82,9 @@ internal static class PeerHandshake
         };
     }
 
-    /// <summary>Reads a text block; null when it is too long or damaged.</summary>
+    /// <summary>
+    /// Reads a length-prefixed block of handshake text. Returns null if the block is too long or corrupt.
+    /// </summary>
     public static async ValueTask<string?> ReadTextAsync(PipeReader input, CancellationToken cancel)
     {
         var head = await ReadExactlyAsync(input, PeerWire.TextLengthBytes, cancel).ConfigureAwait(false);

@@ -1,8 +1,8 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// A request's remaining time and cancellation token. Accessing the token may allocate it, so do that only when about
-/// to wait.
+/// A request's remaining time and cancellation token. Reading <c>Cancel</c> may allocate a token source, so read it
+/// only when about to wait.
 /// </summary>
 internal interface IRequestDeadline
 {

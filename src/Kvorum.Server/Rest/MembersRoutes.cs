@@ -48,7 +48,7 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status201Created).ConfigureAwait(false);
     }
 
-    /// <summary>Promotes a learner that has caught up to a voter.</summary>
+    /// <summary>Makes a learner a voter, provided that it has caught up with the leader.</summary>
     private async Task PromoteAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
@@ -76,7 +76,9 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status200OK).ConfigureAwait(false);
     }
 
-    /// <summary>Replaces a member with a new node, in one step once the new node has caught up.</summary>
+    /// <summary>
+    /// Replaces a member with a new node. Once the new node has caught up, a single membership change swaps the two.
+    /// </summary>
     private async Task ReplaceAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
@@ -99,8 +101,9 @@ internal sealed class MembersRoutes(MemberDirectory directory)
     }
 
     /// <summary>
-    /// Handles a replacement whose new node is already a member. It succeeds if that replacement is done or pending.
-    /// Otherwise a learner becomes the replacement, and a voter is rejected.
+    /// Handles a request to replace a member with a node that is already a member. If that replacement is already
+    /// complete or in progress, the request succeeds with no change. Otherwise the replacement starts if the node is a
+    /// learner, and is refused if the node is a voter.
     /// </summary>
     private async Task ReplaceByMemberAsync(HttpContext http, string oldName, MemberAddress existing, bool isDryRun)
     {

@@ -3,15 +3,15 @@ using Kvorum.Kv;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// Sums the sizes of keys and values for each folder (group) one level below a prefix, in steps, and keeps the largest
-/// groups. A group's keys are adjacent, so only one group is being summed at a time. The values themselves are not
-/// read.
+/// Sums the sizes of keys and values for each group of keys directly below a prefix, like <c>du</c> for folders, and
+/// keeps the largest groups. The scan runs incrementally, through calls to <c>Step</c>. A group's keys are adjacent, so
+/// only one running total is needed at a time. The values themselves are not read.
 /// </summary>
-/// <param name="from">The first key to count; empty for all.</param>
 internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, byte[] from)
 {
     /// <summary>
-    /// The maximum length of a group's name after the prefix. Keys that share this many bytes form one group.
+    /// The maximum length of a group's name, not counting the prefix. Keys that are identical for this many bytes after
+    /// the prefix belong to the same group.
     /// </summary>
     public const int NameBytesMax = 256;
 
@@ -21,14 +21,18 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
     private Group? _first;
     private Group? _open;
 
-    /// <summary>The key at which the next step begins; null at the end.</summary>
+    /// <summary>
+    /// The key at which the next call to <c>Step</c> resumes the scan; null once the scan is complete.
+    /// </summary>
     public byte[]? Next { get; private set; } = from;
 
     public long Bytes { get; private set; }
 
     public long Keys { get; private set; }
 
-    /// <param name="readable">Sorted, disjoint ranges; other keys are not visited.</param>
+    /// <param name="readable">
+    /// The key ranges that the user may read, sorted and disjoint. Keys outside them are skipped.
+    /// </param>
     public void Step(IEngineView view, IEnumerable<KeyPermission> readable, int rowsMax)
     {
         var start = Next;
@@ -41,8 +45,8 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
     }
 
     /// <summary>
-    /// Returns the largest groups, largest first. A group that spans a page boundary is always included, so that its
-    /// parts on successive pages add up to its exact size.
+    /// Returns the largest groups of keys, largest first. A group that continues from the previous page of results or
+    /// onto the next is always included, so that the caller can add up its parts to get its exact size.
     /// </summary>
     public IEnumerable<Group> Finish()
     {
@@ -68,8 +72,9 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
     }
 
     /// <summary>
-    /// Creates the group of a key. A delimiter directly after the prefix is skipped; otherwise all of /registry/...
-    /// would be grouped as "/".
+    /// Creates the group to which a key belongs. The group's name ends at the first delimiter after the prefix. A
+    /// delimiter directly after the prefix is ignored, because otherwise all keys such as /registry/... would fall into
+    /// one group named "/".
     /// </summary>
     private Group GroupOf(ReadOnlySpan<byte> key)
     {
@@ -95,7 +100,10 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
         _open = null;
     }
 
-    /// <summary>All keys that start with a name, or a single key without a further level.</summary>
+    /// <summary>
+    /// One line of the usage report: either all keys that start with <c>Name</c>, like a folder, or a single key that
+    /// has no further delimiter after the prefix.
+    /// </summary>
     public sealed class Group(byte[] name, bool isKey, long order)
     {
         public byte[] Name => name;

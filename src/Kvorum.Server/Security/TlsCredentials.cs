@@ -33,7 +33,10 @@ internal sealed record PemTexts(
     public static PemTexts Read(TlsFiles files, TlsFlags flags) => Parts(files, flags)
         .Aggregate(new PemTexts(null, null, null, null, null, null), (texts, read) => read(texts));
 
-    /// <summary>Returns one reload function for each group of files that must change together.</summary>
+    /// <summary>
+    /// Returns functions that each reload one group of TLS files. Files that must be reloaded together, such as a
+    /// certificate and its key, are in the same group.
+    /// </summary>
     public static Func<PemTexts, PemTexts>[] Parts(TlsFiles files, TlsFlags flags) =>
     [
         texts => texts with

@@ -1,6 +1,9 @@
 namespace Kvorum.Server;
 
-/// <summary>A node's authentication settings. Whether authentication is on is replicated state.</summary>
+/// <summary>
+/// A node's authentication settings. They do not turn authentication on or off: that is part of the cluster's
+/// replicated state.
+/// </summary>
 public sealed record AuthOptions
 {
     /// <summary>
@@ -39,7 +42,7 @@ public sealed record AuthOptions
     /// <summary>The password of <see cref="JoinUser"/>. Default: none.</summary>
     public string? JoinPassword { get; init; }
 
-    /// <summary>The password with which 'serve' creates root and enables authentication.</summary>
+    /// <summary>If set, 'kvorum serve' creates the root user with this password, and enables authentication.</summary>
     internal string? RootPassword { get; init; }
 
     /// <summary>Returns only the type's name, because the settings include a password.</summary>

@@ -23,7 +23,8 @@ internal static class GrpcLimits
     public const int PausedWatchesMax = 256;
 
     /// <summary>
-    /// The longest client timeout that the node enforces on a stream. The client must enforce a longer one itself.
+    /// The longest client-requested timeout that the node enforces on a streaming call. If the timeout is longer, only
+    /// the client enforces it.
     /// </summary>
     public static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(1);
 }

@@ -1,7 +1,8 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// Compares and formats members' URLs. The two text forms differ only for the default ports 80 and 443.
+/// Compares and formats members' URLs. The formats of <c>Stored</c> and <c>WithPort</c> differ only for the default
+/// ports, 80 and 443.
 /// </summary>
 internal static class MemberUrl
 {
@@ -13,7 +14,8 @@ internal static class MemberUrl
         && (one.IdnHost, one.Port, one.AbsolutePath) == (other.IdnHost, other.Port, other.AbsolutePath);
 
     /// <summary>
-    /// Formats a URL without a default port. Memberships compare this form, and cluster ids are derived from it.
+    /// Formats a URL in its stored form, which omits the port if it is the scheme's default. Members' URLs are compared
+    /// in this form, and cluster ids are derived from it.
     /// </summary>
     public static string Stored(Uri url) => url.AbsoluteUri.TrimEnd('/');
 

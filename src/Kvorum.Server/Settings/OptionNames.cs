@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Rewrites flag names in errors and log messages to the <see cref="KvorumOptions"/> properties that users of an
-/// embedded node know.
+/// Replaces command-line flag names in errors and log messages with <see cref="KvorumOptions"/> property names. An
+/// embedded node is configured through those properties, not through flags.
 /// </summary>
 internal static partial class OptionNames
 {
@@ -12,7 +12,10 @@ internal static partial class OptionNames
     public static string For(ServerOptions options, string message) =>
         options.IsEmbedded ? InProperties(message) : message;
 
-    /// <summary>Replaces known flags with property names, and leaves other text unchanged.</summary>
+    /// <summary>
+    /// Replaces each known command-line flag in a message with the name of the matching <c>KvorumOptions</c> property.
+    /// Other text is unchanged.
+    /// </summary>
     public static string InProperties(string message) => Flag().Replace(
         message.Replace("--initial-cluster-state existing", "--initial-cluster-state", StringComparison.Ordinal),
         match => PropertyOf(match.Groups["flag"].Value) is { } name ? $"{nameof(KvorumOptions)}.{name}" : match.Value);

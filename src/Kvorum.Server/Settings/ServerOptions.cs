@@ -26,8 +26,9 @@ public sealed record ServerOptions
     public required IReadOnlyList<Uri> ListenPeerUrls { get; init; }
 
     /// <summary>
-    /// All voters of a new cluster, including this node by name; for a joining node, only itself. Ignored after the
-    /// first start, except for this node's own address, which may change.
+    /// For a new cluster, all of its voters, one of which must have this node's name. For a node that joins an existing
+    /// cluster, only that node. After the first start, only this node's own address is read from the list, and that
+    /// address may change.
     /// </summary>
     public required IReadOnlyList<ClusterMember> InitialCluster { get; init; }
 
@@ -40,8 +41,8 @@ public sealed record ServerOptions
     public IReadOnlyList<Uri> JoinUrls { get; init; } = [];
 
     /// <summary>
-    /// This node was already added to a running cluster. At its first start it gets its identity from the other members
-    /// of <see cref="InitialCluster"/> instead of forming a new cluster.
+    /// Whether this node has already been added as a member of a running cluster. If so, at its first start the node
+    /// obtains its identity from the other members in <see cref="InitialCluster"/>, instead of forming a new cluster.
     /// </summary>
     public bool IsExistingCluster { get; init; }
 
@@ -55,7 +56,9 @@ public sealed record ServerOptions
     /// <summary>Log bytes after which a Raft snapshot is taken. Default 256 MiB.</summary>
     public long SnapshotLogBytes { get; init; } = NodeDefaults.SnapshotLogBytes;
 
-    /// <summary>Applied entries kept in the log before a snapshot. Default 10,000.</summary>
+    /// <summary>
+    /// How many entries before a snapshot's last index are kept when the log is truncated. Default 10,000.
+    /// </summary>
     public ulong TrailingEntries { get; init; } = NodeDefaults.TrailingEntries;
 
     /// <summary>Largest size of a log segment. Default 64 MiB.</summary>
@@ -133,7 +136,9 @@ public sealed record ServerOptions
     /// <summary>The longest time between full backups in the archive, at least 1 second. Default: 1 day.</summary>
     public TimeSpan? ArchiveFullInterval { get; init; }
 
-    /// <summary>The pause between log files in the archive, 100 ms to 5 s. Default: 400 ms.</summary>
+    /// <summary>
+    /// The interval at which new log files are written to the archive, from 100 ms to 5 s. Default: 400 ms.
+    /// </summary>
     public TimeSpan? ArchiveInterval { get; init; }
 
     /// <summary>
@@ -151,8 +156,8 @@ public sealed record ServerOptions
     public TimeSpan WatchProgressInterval { get; init; } = ServerLimits.WatchProgressIntervalDefault;
 
     /// <summary>
-    /// The total bytes of large responses that may wait to be read by clients; further ones are refused. Default: about
-    /// an eighth of the process's memory limit.
+    /// The limit on the total size of large responses that clients have not read yet. At the limit, further large
+    /// responses are refused. Default: about an eighth of the process's memory limit.
     /// </summary>
     public long? AnswerBytesMax { get; init; }
 
@@ -163,7 +168,8 @@ public sealed record ServerOptions
     internal bool ForcesNewCluster { get; init; }
 
     /// <summary>
-    /// Lets a restored or force-new-cluster node start even though its former cluster still has a leader.
+    /// Lets a node start after a restore or with --force-new-cluster, even though the cluster that it used to belong to
+    /// still has a leader.
     /// </summary>
     internal bool IgnoresRunningCluster { get; init; }
 
@@ -192,8 +198,9 @@ public sealed record ServerOptions
     internal long BudgetBytes { get; init; } = ServerLimits.BudgetBytesDefault;
 
     /// <summary>
-    /// Origins, such as <c>https://ops.example</c>, that may make browser requests to the client port; <c>*</c> for
-    /// any. Browsers may also address this node by their host names. Default: only pages that this node serves.
+    /// The origins, such as <c>https://ops.example</c>, from which browsers may send requests to the client port;
+    /// <c>*</c> allows any origin. Browsers may also use the host names of these origins to address this node. Default:
+    /// only pages that this node serves may send requests.
     /// </summary>
     public IReadOnlyList<string> AllowedOrigins { get; init; } = [];
 
@@ -238,7 +245,10 @@ public sealed record ServerOptions
         InitialCluster = [],
     };
 
-    /// <summary>Returns the node's options with the settings that are copied unchanged from these.</summary>
+    /// <summary>
+    /// Returns a copy of <paramref name="node"/> with the settings that pass unchanged from the server options to the
+    /// node options.
+    /// </summary>
     internal NodeOptions CopyTo(NodeOptions node) => node with
     {
         SnapshotLogBytes = SnapshotLogBytes,

@@ -4,7 +4,9 @@ namespace Kvorum.Server;
 
 /// <summary>A storage engine to use instead of the memory engine.</summary>
 /// <param name="Name">The name shown in the node's status.</param>
-/// <param name="Open">Opens it for a node; called once the node's data directory is locked.</param>
+/// <param name="Open">
+/// A function that opens the engine for a node. It is called after the node's data directory has been locked.
+/// </param>
 public sealed record StorageEngine(string Name, Func<EngineOwner, IEngine> Open)
 {
     /// <summary>The name of the memory engine.</summary>

@@ -2,7 +2,9 @@ using Kvorum.Storage;
 
 namespace Kvorum.Server;
 
-/// <summary>Holds the data directory's lock during a start, until the node takes it over.</summary>
+/// <summary>
+/// Holds the lock on the data directory while the server is starting, until ownership of the lock passes to the node.
+/// </summary>
 internal sealed class StartLock(string dataPath) : IDisposable
 {
     private IDisposable? _held;
@@ -14,8 +16,8 @@ internal sealed class StartLock(string dataPath) : IDisposable
     public void Take() => _held ??= DataDirectory.TakeLock(new FileDisk(), dataPath);
 
     /// <summary>
-    /// Returns a stand-in for the lock, with which a startup step can open the directory; null if the lock is not held.
-    /// Disposing the stand-in does not release the lock.
+    /// Returns a dummy lock object that a startup step can pass when it opens the already locked data directory.
+    /// Disposing the dummy does not release the real lock. Returns null if the lock is not held.
     /// </summary>
     public IDisposable? Lend() => IsHeld ? new Loan() : null;
 

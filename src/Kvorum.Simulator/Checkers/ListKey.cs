@@ -6,7 +6,8 @@ internal sealed class ListKey(string text)
     public string Text { get; } = text;
 
     /// <summary>
-    /// Whether the key is skipped, because it may have been overwritten or deleted, or its items are not unique.
+    /// Whether the list checker skips this key. It does so if the key may have been overwritten or deleted, or if the
+    /// appended items are not unique.
     /// </summary>
     public bool IsLeftOut { get; set; }
 
@@ -41,6 +42,6 @@ internal sealed class ListItem(string text, int index, bool mayHaveEffect)
     public int LastSeenBy { get; set; } = -1;
 }
 
-/// <summary>The version of a list that an operation read.</summary>
-/// <param name="Outside">The number of items, not counting those that the reading operation appended itself.</param>
+/// <summary>The contents of a list as one operation read them.</summary>
+/// <param name="Outside">The number of items read, excluding any that the same operation had appended.</param>
 internal sealed record VersionRead(int Place, int[] Items, int Outside);

@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// R8: a leader appends a membership only after committing the previous one and an entry of its own term (the 2015 bug
-/// in single-server changes). Majorities of consecutive memberships always overlap.
+/// Checks invariant R8. A leader may append a membership entry only after it has committed both the previous membership
+/// entry and an entry of its own term. (The second condition fixes the bug in Raft's single-server changes that was
+/// found in 2015.) Also, the majorities of two consecutive memberships must always overlap.
 /// </summary>
 internal static class MembershipSteps
 {
@@ -31,7 +32,8 @@ internal static class MembershipSteps
     }
 
     /// <summary>
-    /// Whether quorums must overlap, because the two memberships have voter sets that differ by at most one node.
+    /// Whether the two memberships' quorums are guaranteed to overlap. They are if a voter set of one membership
+    /// differs from a voter set of the other by at most one node.
     /// </summary>
     private static bool Overlap(Membership before, Membership after) =>
         Differ(before.Voters, after.Voters) <= 1

@@ -67,8 +67,8 @@ internal sealed class StateLedger
     }
 
     /// <summary>
-    /// Whether the reference replay has applied exactly this index, so that a node's state at the index can be compared
-    /// with it.
+    /// Whether the checker's own state machine, which replays the log as a reference, has applied exactly up to this
+    /// index. Only then can a node's state at the index be compared with the reference.
     /// </summary>
     public bool IsAt(LogIndex index)
     {
@@ -77,7 +77,8 @@ internal sealed class StateLedger
     }
 
     /// <summary>
-    /// R12: compares a node's rows, sessions and revisions with the replay's, by hashing their snapshots.
+    /// Checks invariant R12: a node's rows, sessions and revisions must equal those produced by replaying the log.
+    /// Compares the hashes of snapshots of the two states.
     /// </summary>
     public string? CompareContent(int node, KvMachine machine) => Digest(machine) == Digest(_replay)
         ? null

@@ -1,8 +1,8 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Plans the single fault that destroys more data than the cluster tolerates. It uses a separate random stream, so it
-/// does not affect a seed's other draws.
+/// Plans, for some seeds, one fault that destroys more data than the cluster can tolerate. The plan uses its own random
+/// stream, so it does not change the other random choices made from the seed.
 /// </summary>
 internal static class LossPlan
 {
@@ -12,8 +12,8 @@ internal static class LossPlan
     public static bool IsBeyondTolerance(ulong seed) => Source(seed).Below(Share) == 0;
 
     /// <summary>
-    /// Whether this kind of fault is left out of a run that loses more data than the cluster tolerates, because its
-    /// effects could not be told apart from the planned loss.
+    /// Whether this kind of fault is excluded from runs that deliberately destroy more data than the cluster tolerates.
+    /// A kind is excluded if its effects could not be told apart from that planned data loss.
     /// </summary>
     public static bool Spares(FaultKind kind) => kind
         is (>= FaultKind.BitRot and <= FaultKind.StaleWrite)

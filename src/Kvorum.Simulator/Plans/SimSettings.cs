@@ -30,7 +30,8 @@ public sealed record SimSettings
     public long WalSegmentBytes { get; init; } = 64 * 1024;
 
     /// <summary>
-    /// Whether followers without watchers receive a new commit index only with the next entries or tick.
+    /// Whether the leader delays sending a new commit index to followers that have no watchers, until it next sends
+    /// them entries or until its next tick.
     /// </summary>
     public bool DefersCommitNotices { get; init; }
 
@@ -45,7 +46,10 @@ public sealed record SimSettings
     /// <summary>The memory limit of each node; see <see cref="Node.NodeOptions.MemoryBytesMax"/>.</summary>
     public long MemoryBytesMax { get; init; } = 16L * 1024 * 1024 * 1024;
 
-    /// <summary>Half of the values that are written to register (non-list) keys are padded to this length.</summary>
+    /// <summary>
+    /// The length to which half of the written values are padded. This applies only to keys that hold a single value,
+    /// not to lists.
+    /// </summary>
     public int ValueBytes { get; init; }
 
     /// <summary>The idle time after which a client session expires; at least one second.</summary>
@@ -72,7 +76,10 @@ public sealed record SimSettings
     /// <summary>Rounds of historical reads per simulated minute. Most rounds start with a compaction.</summary>
     public int CompactionsPerMinute { get; init; }
 
-    /// <summary>The base of each node's storage quota, which varies by node and restart; 0 for no quota.</summary>
+    /// <summary>
+    /// The base value from which each node's storage quota is calculated; 0 for no quota. The actual quota differs
+    /// between nodes, and changes when a node restarts.
+    /// </summary>
     public int QuotaBytes { get; init; }
 
     /// <summary>How often an administrator sets or removes the quota of a prefix or user.</summary>
@@ -92,7 +99,8 @@ public sealed record SimSettings
     public int DuplicatePerMillion { get; init; }
 
     /// <summary>
-    /// The rate of duplicate messages that arrive up to a minute late, even after both nodes have restarted.
+    /// How many messages per million are delivered a second time, up to a minute later. The duplicate is delivered even
+    /// if the sender and receiver have both restarted.
     /// </summary>
     public int LateDuplicatePerMillion { get; init; }
 
@@ -105,7 +113,10 @@ public sealed record SimSettings
     /// <summary>Added to the delay between nodes at different sites, in each direction.</summary>
     public int SiteDelay { get; init; }
 
-    /// <summary>The bandwidth of each link and direction; 0 for unlimited. Never set by a seed.</summary>
+    /// <summary>
+    /// The bandwidth of each link in each direction; 0 for unlimited. Settings generated from a random seed always
+    /// leave it at 0.
+    /// </summary>
     public int LinkBytesPerSecond { get; init; }
 
     /// <summary>
@@ -130,14 +141,16 @@ public sealed record SimSettings
     /// </summary>
     public int CrashKeeps { get; init; } = 3;
 
-    // Clocks: even-numbered nodes run fast by this amount, and odd-numbered nodes slow. Jumps are planned faults.
+    // Clock drift: the clocks of even-numbered nodes run fast by this amount, and those of odd-numbered nodes run slow.
+    // Sudden clock jumps are injected separately, as faults.
     public int ClockDriftPerMillion { get; init; }
 
     /// <summary>The number of clients that watch keys. Their connections break repeatedly.</summary>
     public int Watchers { get; init; }
 
     /// <summary>
-    /// Nodes up to this number start with the latest build; the others support only cluster version 1.
+    /// The number of nodes, counted from node 1, that start with the latest build. The other nodes start with an old
+    /// build that supports only cluster version 1.
     /// </summary>
     public int NewBuilds { get; init; }
 
@@ -149,13 +162,19 @@ public sealed record SimSettings
     /// </summary>
     public int LeaderPriorities { get; init; }
 
-    /// <summary>The node that is slow during the safety phase; 0 for none.</summary>
+    /// <summary>
+    /// The number of the node that is slowed down during the safety phase, the part of the run in which faults are
+    /// injected; 0 for none.
+    /// </summary>
     public int SlowMember { get; init; }
 
     /// <summary>The slow part of <see cref="SlowMember"/>: 0 its disk, 1 its links, 2 its process.</summary>
     public int SlowPart { get; init; }
 
-    /// <summary>Whether the disks enforce Windows' restrictions on open files. Never set by a seed.</summary>
+    /// <summary>
+    /// Whether the simulated disks enforce Windows' restrictions on open files. Settings generated from a random seed
+    /// always leave it false.
+    /// </summary>
     public bool HasWindowsDisk { get; init; }
 
     // The rate of each enabled kind of planned fault.

@@ -6,8 +6,9 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Finds each operation's effect in the log, by its session stamp or its unique value. At the end of a run it resolves
-/// unknown outcomes, and reports responses that contradict the log (R10).
+/// Matches each client operation to the log entry that applied it, using the operation's session id and sequence
+/// number, or the unique value that it wrote. At the end of a run, this determines the outcomes that clients never
+/// learned, and reveals responses that contradict the log (invariant R10).
 /// </summary>
 internal sealed class EffectLedger : WorldObserver
 {
@@ -18,7 +19,8 @@ internal sealed class EffectLedger : WorldObserver
     private long _trimmed;
 
     /// <summary>
-    /// Registers an operation that is being sent, by its session stamp or else by the values it writes.
+    /// Registers an operation that a client is sending, so that its log entry can be recognized later. The operation is
+    /// identified by its session id and sequence number or, if it has none, by the values that it writes.
     /// </summary>
     public void Sent(int number, IReadOnlyList<Step> steps, SessionStamp? stamp)
     {
@@ -54,7 +56,8 @@ internal sealed class EffectLedger : WorldObserver
     }
 
     /// <summary>
-    /// Returns the history with unknown outcomes resolved from the log. Call it only after the run has ended.
+    /// Returns a copy of the history in which each operation with an unknown outcome has the outcome shown by the Raft
+    /// log. Call it only after the simulation has ended.
     /// </summary>
     public IReadOnlyList<Operation> Settle(IReadOnlyList<Operation> history)
     {
@@ -105,8 +108,8 @@ internal sealed class EffectLedger : WorldObserver
     }
 
     /// <summary>
-    /// Whether the operation is a compaction of history that a member has already compacted by itself to free space.
-    /// Such a compaction is acknowledged although it has no effect in the log.
+    /// Whether the operation asks to compact revisions that a member has already compacted automatically to free space.
+    /// Such a request is acknowledged, although no log entry shows an effect for it.
     /// </summary>
     private bool IsAnticipated(Operation operation) =>
         operation.Steps is [{ Kind: StepKind.Compact } step] && step.Revision <= _trimmed;
@@ -147,7 +150,10 @@ internal sealed class EffectLedger : WorldObserver
         }
     }
 
-    /// <summary>The first value that the command writes; no other operation of the plan writes it.</summary>
+    /// <summary>
+    /// Returns the first value that the command writes. Every operation in a simulation writes different values, so the
+    /// value identifies the operation.
+    /// </summary>
     private static string? ValueOf(Command command) => command switch
     {
         Put put => Text(put.Value),

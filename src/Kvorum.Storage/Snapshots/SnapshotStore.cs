@@ -26,8 +26,9 @@ public sealed class SnapshotStore
     private bool _isWriting;
 
     /// <summary>
-    /// The current snapshot of the engine's own files, if any. <c>Sent</c> describes it to peers, <c>Stored</c> is the
-    /// placeholder without a body that is kept on disk, and <c>File</c> is the open, unlinked file with the data.
+    /// The current snapshot that consists of the storage engine's files, if there is one. <c>Sent</c> is the descriptor
+    /// sent to peers. <c>Stored</c> describes the empty placeholder snapshot that is kept on disk. <c>File</c> is the
+    /// open, unlinked file that holds the data.
     /// </summary>
     private (SnapshotDescriptor Sent, SnapshotDescriptor Stored, IDiskFile File)? _files;
 
@@ -64,8 +65,8 @@ public sealed class SnapshotStore
     }
 
     /// <summary>
-    /// One message for each corrupt snapshot found at startup. The last of these files is kept with the suffix
-    /// ".corrupt".
+    /// One error message for each corrupt snapshot file found at startup. Only the last corrupt file found is kept,
+    /// renamed with the suffix ".corrupt".
     /// </summary>
     public IReadOnlyList<string> Damaged => _damaged;
 
@@ -95,7 +96,8 @@ public sealed class SnapshotStore
     public bool HoldsFiles(SnapshotDescriptor? snapshot) => FileOf(snapshot) is not null;
 
     /// <summary>
-    /// Frees the disk space of the snapshot of engine files. Call it on the creating thread, which is its only reader.
+    /// Discards the snapshot that consists of the storage engine's files, which frees its disk space. Call it on the
+    /// thread that creates snapshots, which is the only thread that reads that snapshot.
     /// </summary>
     public void DropFiles()
     {
@@ -158,15 +160,15 @@ public sealed class SnapshotStore
         IsPublished(snapshot) ? snapshot.Length : _reception.Add(snapshot, offset, data);
 
     /// <summary>
-    /// Verifies a fully received snapshot and publishes it durably. If it is corrupt, deletes it and returns false, so
-    /// the transfer must restart.
+    /// Verifies a fully received snapshot, and durably adds it to the store. If the snapshot is corrupt, deletes it and
+    /// returns false; the transfer must then start again.
     /// </summary>
     /// <exception cref="SyncFailedException">The data may not be on disk, so the node must stop.</exception>
     public bool TryPublishReceived(SnapshotDescriptor snapshot)
     {
         if (IsPublished(snapshot))
         {
-            return true; // An earlier call published it, but the reply was lost.
+            return true; // An earlier call already stored this snapshot, but its reply was lost.
         }
 
         if (!_reception.TryComplete(snapshot))
@@ -180,7 +182,8 @@ public sealed class SnapshotStore
     }
 
     /// <summary>
-    /// Whether the incoming snapshot is known to hold engine files. Such a snapshot is never published.
+    /// Whether the incoming snapshot is known to contain the storage engine's database files instead of rows. Such a
+    /// snapshot is never added to this store's available snapshots.
     /// </summary>
     public bool IsReceivingFiles(SnapshotDescriptor snapshot) => _reception.HoldsFiles(snapshot);
 
@@ -190,13 +193,16 @@ public sealed class SnapshotStore
         new(Disk.Open(_reception.BytesPath, create: false), Group, snapshot);
 
     /// <summary>
-    /// Publishes a snapshot without a body, to record durably that the engine has installed the files received from a
-    /// peer. Any thread may call it, after <see cref="DropReceived"/> and before the next transfer.
+    /// Writes an empty placeholder snapshot, as a durable record that the storage engine has installed the files
+    /// received from a peer. It may be called from any thread, after <see cref="DropReceived"/> and before the next
+    /// transfer starts.
     /// </summary>
     public void PublishWithoutBody(EntryId lastIncluded, Membership membership) =>
         PublishWithoutBody(_reception.BytesPath, lastIncluded, membership);
 
-    /// <summary>Stops offering a corrupt snapshot, and renames its file for inspection.</summary>
+    /// <summary>
+    /// Removes a corrupt snapshot from the available snapshots, and renames its file so that it can be inspected later.
+    /// </summary>
     public void SetAside(SnapshotDescriptor snapshot)
     {
         if (HoldsFiles(snapshot))
@@ -273,7 +279,8 @@ public sealed class SnapshotStore
                 DropFiles();
             }
 
-            // Replace any snapshot with the same last entry: it had the same file name, but possibly different bytes.
+            // Replace any snapshot in the list that has the same last log entry. It had the same file name, so its file
+            // was just overwritten, possibly with different bytes.
             _published =
             [
                 .. _published.Where(other => other.LastIncluded != snapshot.LastIncluded)
@@ -283,8 +290,8 @@ public sealed class SnapshotStore
     }
 
     /// <summary>
-    /// Publishes a snapshot of engine files. The file is unlinked and kept open, so that neither crash recovery nor an
-    /// earlier release finds it.
+    /// Makes a snapshot of the storage engine's files available for sending. The snapshot's file is unlinked and kept
+    /// open, so that it is never found on disk by crash recovery or by an earlier release.
     /// </summary>
     internal void PublishFiles(string from, SnapshotDescriptor snapshot)
     {
@@ -386,7 +393,10 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Renames a corrupt file for inspection, and deletes any that was kept before.</summary>
+    /// <summary>
+    /// Renames a corrupt snapshot file so that it can be inspected later. Deletes any corrupt file that was kept
+    /// earlier.
+    /// </summary>
     private void SetAside(string name)
     {
         var prefix = name[..9];

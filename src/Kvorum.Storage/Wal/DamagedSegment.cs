@@ -34,8 +34,9 @@ internal static class DamagedSegment
     }
 
     /// <summary>
-    /// Recovers the salt (the initial CRC value of the segment's records) when the header is lost. It derives a
-    /// candidate from each record's checksum, and accepts it if two consecutive records give the same one.
+    /// Recovers a segment's salt (the initial CRC value of its records) when the segment header is lost. Derives a
+    /// candidate salt from each record's checksum, and accepts the candidate if two consecutive records yield the same
+    /// value.
     /// </summary>
     private static uint FindSalt(WalScan scan)
     {

@@ -6,15 +6,17 @@ namespace Kvorum.Storage;
 /// Reads the intact ranges of a corrupt log, provided that its end can be verified. Changes nothing on disk.
 /// </summary>
 /// <remarks>
-/// Segments are never reused and each record contains its position, so an intact record can be trusted even after
-/// corruption. A range is a sequence of records linked by their checksums. The end is verified if the newest segment
-/// exists, only zeros follow its last range, and every gap before that was once durable. Otherwise
-/// <see cref="WalSalvage"/> applies.
+/// A range is a sequence of records linked by their checksums. An intact record can be trusted even if it follows a
+/// corrupt region, because segments are never reused and each record contains its own position. The log's end is
+/// verified if three conditions hold: the newest segment exists, only zeros follow its last range, and every corrupt
+/// region before that is known to have been synced, so it is not a torn write. If the end cannot be verified,
+/// <see cref="WalSalvage"/> is used instead.
 /// </remarks>
 internal sealed class WalIntactRanges(IDisk disk, WalFiles files, WalOptions options, GroupId group)
 {
     /// <summary>
-    /// Limits the bytes checksummed in the search for records after corruption, as a multiple of the segment's size.
+    /// Limits the search for intact records after a corrupt region. The search may checksum at most this many times the
+    /// segment's size.
     /// </summary>
     private const int SearchFactorMax = 4;
 
@@ -120,13 +122,14 @@ internal sealed class WalIntactRanges(IDisk disk, WalFiles files, WalOptions opt
 
             if (next < 0)
             {
-                // No intact record follows. For an older segment, the next segment's header confirms the end. The
-                // newest
-                // segment must end in zeros, and must have no gap that could be a torn write.
+                // No intact record follows in this segment. If it is not the newest segment, the next segment's header
+                // confirms where it ends. The newest segment is accepted only if the rest of it is zeros, and it has no
+                // gap that could be a torn write.
                 return !isNewest || (written <= offset && unprovenAt < 0);
             }
 
-            // This gap may be a torn final write, unless a later record proves that it was durable.
+            // This corrupt region may be a torn final write, unless a later record proves that the region had been
+            // synced.
             unprovenAt = isNewest ? Math.Max(unprovenAt, offset) : -1;
             _replay.Break();
             chain = null;
@@ -172,7 +175,10 @@ internal sealed class WalRangeReplay(IDisk disk, GroupId group)
     private LogRun Run => new(_previous, _entries.ToEntries(disk, group));
 
     /// <summary>Starts the replay at the oldest segment.</summary>
-    /// <param name="isComplete">Whether it is segment 1, so that the log started empty.</param>
+    /// <param name="isComplete">
+    /// Whether the oldest segment is segment 1. If so, no segment has been deleted, and the replay starts from an empty
+    /// log.
+    /// </param>
     public void Begin(bool isComplete)
     {
         if (isComplete && !_hasBegun)
@@ -183,7 +189,10 @@ internal sealed class WalRangeReplay(IDisk disk, GroupId group)
         _hasBegun = true;
     }
 
-    /// <summary>Ends the current range at a gap, which may have held any records.</summary>
+    /// <summary>
+    /// Ends the current range of intact records, because a corrupt region follows. Nothing is known about the records
+    /// that the region held.
+    /// </summary>
     public void Break()
     {
         _hasBegun = true;
@@ -227,7 +236,10 @@ internal sealed class WalRangeReplay(IDisk disk, GroupId group)
         }
     }
 
-    /// <returns>Null unless both the log's end and its hard state were found after the last gap.</returns>
+    /// <returns>
+    /// The intact ranges of the log. Null unless both the log's last position and its hard state (term and vote) were
+    /// found after the last corrupt region.
+    /// </returns>
     public BrokenLog? Finish() =>
         _hardState is { } state && (_entries.Count > 0 || _previous is not null)
             ? new BrokenLog(state, [.. _earlier, Run])
@@ -247,7 +259,8 @@ internal sealed class WalRangeReplay(IDisk disk, GroupId group)
 
         if (_previous is null && (_entries.Count == 0 || record.First < _entries.First))
         {
-            // The range starts here. Its predecessor is known only if a checkpoint named it.
+            // This record starts the range. The id of the entry before it is known only if a checkpoint record gave
+            // that entry as the log's start.
             _previous = _logStart is { } start && start.Index.Next == record.First ? start : null;
         }
 
@@ -260,7 +273,8 @@ internal sealed class WalRangeReplay(IDisk disk, GroupId group)
         _logStart = logStart;
         if (_entries.Count == 0)
         {
-            // The entries after the checkpoint's log start were in the gap, unless the log is known to be empty.
+            // The current range has no entries yet. If its starting point is unknown, any entries after logStart were
+            // in the preceding corrupt region. Otherwise the log is known to be empty, and must start at logStart.
             return _previous is null || _previous == logStart;
         }
 

@@ -2,11 +2,14 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>The intact prefix of one group's corrupt log. A node must not vote based on it.</summary>
+/// <summary>
+/// The entries that could be recovered from the start of a Raft group's corrupt log. A node must not vote on the basis
+/// of this log, because later entries may be missing.
+/// </summary>
 /// <param name="HardState">The newest term in any intact record, and the vote in that term if one was found.</param>
 /// <param name="IsStartKnown">
-/// Whether <paramref name="LogStart"/> is verified. If not, the entries are consecutive, but their predecessor is
-/// unknown.
+/// Whether <paramref name="LogStart"/> is verified. If false, the entries are still consecutive, but the entry that
+/// precedes them is unknown.
 /// </param>
 /// <param name="LogStart">The entry just before the first one kept.</param>
 /// <param name="Entries">The entries before the corruption. They form an earlier state of this log.</param>

@@ -3,16 +3,22 @@ namespace Kvorum.Kv;
 /// <summary>The phases of a <see cref="Migration"/>, which only advance. The numeric values are persisted.</summary>
 public enum MigrationPhase : byte
 {
-    /// <summary>Rows come from a snapshot. The migration's revision is the source's compacted revision.</summary>
+    /// <summary>
+    /// Rows are being copied from a snapshot of the source cluster. In this phase, the revision recorded in the
+    /// <c>Migration</c> is the source's compacted revision.
+    /// </summary>
     Copying = 1,
 
     /// <summary>
-    /// Rows come from a watch, and each must continue its key's history. The migration's revision is that of the copied
-    /// snapshot.
+    /// Rows are being received from a watch on the source cluster. Each row must be the next version of its key. In
+    /// this phase, the revision recorded in the <c>Migration</c> is the revision of the snapshot that was copied.
     /// </summary>
     Following = 2,
 
-    /// <summary>Rows still come from a watch, and both stores had equal keys at the migration's revision.</summary>
+    /// <summary>
+    /// A comparison has shown that both stores held the same keys at the revision recorded in the <c>Migration</c>.
+    /// Rows are still being received from the watch on the source.
+    /// </summary>
     Compared = 3,
 
     /// <summary>The store was opened for writes at the migration's revision. This phase is final.</summary>
@@ -82,6 +88,6 @@ public abstract record MigrationCommand : Command
             : CommandStatus.MigrationRefused,
         kv.Revision);
 
-    /// <returns>False if it was refused and changed nothing.</returns>
+    /// <returns>False if the command was refused, in which case nothing was changed.</returns>
     private protected abstract bool TryApply(KvTransaction kv);
 }

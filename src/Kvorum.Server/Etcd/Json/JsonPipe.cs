@@ -16,8 +16,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     : BudgetedPipe(call, isStream ? StreamCopies : 1)
 {
     /// <summary>
-    /// The memory needed to send a streamed message, as a multiple of its size. It is held as an object, as base64
-    /// text, and again in the web server's buffer.
+    /// The memory needed to send a streamed message, as a multiple of the message's size. The message is in memory in
+    /// three forms: as an object, as base64 text, and as a copy of that text in the web server's buffer.
     /// </summary>
     public const int StreamCopies = 4;
 
@@ -43,7 +43,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
             while (true)
             {
                 var read = await _input.ReadAsync(cancel).ConfigureAwait(false);
-                // Consume the whole buffer if the code below throws. Otherwise it sets the real positions.
+                // These defaults make AdvanceTo consume the whole buffer if the try block throws. Otherwise the try
+                // block replaces them with the real positions.
                 var consumed = read.Buffer.End;
                 var examined = read.Buffer.End;
                 try
@@ -66,8 +67,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
                         Counters?.CountReceived(text.Length);
                         memory.ShrinkBody(text.Length * MemoryCosts.BodyCopies);
 
-                        // Copy to one array. For segmented input the parser rents a buffer, which the pool would then
-                        // retain on each thread.
+                        // Copy the text to a single array. Given segmented input, the parser would rent a buffer, and
+                        // the array pool would then keep one such buffer per thread.
                         return scanner.HasText ? Parse(text.ToArray(), parser) : null;
                     }
 
@@ -128,7 +129,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     public static TRequest Parse<TRequest>(ReadOnlyMemory<byte> text, MessageParser<TRequest> parser)
         where TRequest : class, IMessage<TRequest>
     {
-        // Reject UTF-16 and UTF-32: the scanner assumes UTF-8 to find a message's end, so such text is incomplete here.
+        // Reject UTF-16 and UTF-32 explicitly. The code that finds the end of a JSON message assumes UTF-8, so text in
+        // those encodings arrives here truncated.
         if (text.Span is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] or [0, 0, 0xFE, 0xFF, ..])
         {
             throw new GrpcException(
@@ -169,9 +171,10 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     }
 
     /// <summary>
-    /// Writes to the response. On HTTP/1.1 the write is not cancelled when the client closes its sending side: Kestrel
-    /// would abort the connection, but such a client still expects a complete response. The write may then continue for
-    /// the connection's grace period. Any other cancellation aborts the connection.
+    /// Writes bytes to the response. On HTTP/1.1, the write is not cancelled if the client half-closes the connection.
+    /// Such a client still expects a complete response, and cancelling would make Kestrel abort the connection. The
+    /// write may instead continue until the connection's grace period ends. Cancellation for any other reason aborts
+    /// the connection.
     /// </summary>
     public static ValueTask<FlushResult> WriteAsync(
         HttpContext http, ReadOnlyMemory<byte> text, CancellationToken cancel)
@@ -203,8 +206,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     }
 
     /// <summary>
-    /// Encodes a message as one line. A long message is first encoded just to measure it, because a growing buffer
-    /// would triple its memory.
+    /// Encodes a message as one line of JSON. A long message is encoded twice, the first time only to find the exact
+    /// buffer size. Growing the buffer instead would take up to three times the memory.
     /// </summary>
     private static ReadOnlyMemory<byte> Line(IMessage message)
     {

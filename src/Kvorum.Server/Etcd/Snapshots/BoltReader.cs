@@ -82,7 +82,8 @@ internal sealed class BoltReader
     }
 
     /// <summary>
-    /// Reads the newest intact meta page. The second one's offset depends on the page size, so every size is tried.
+    /// Reads the newest intact one of the file's two meta pages. The offset of the second meta page depends on the page
+    /// size, which is not known yet, so every possible page size is tried.
     /// </summary>
     private (int PageBytes, BoltExtent Extent)? ReadMeta()
     {

@@ -25,8 +25,8 @@ internal static class QuotaBuckets
     }
 
     /// <summary>
-    /// Loads lease owners and quotas. The leases must be loaded first. An owner's lease may be missing: if etcd has run
-    /// on the database, it has expired leases without updating these buckets.
+    /// Loads the lease owners and quotas. Call it after loading the leases. An owner row may refer to a lease that does
+    /// not exist, because etcd, if it has run on this database, expires leases without updating Kvorum's buckets.
     /// </summary>
     /// <param name="state">The state to load into; null to validate only.</param>
     /// <exception cref="InvalidDataException">A row is malformed.</exception>

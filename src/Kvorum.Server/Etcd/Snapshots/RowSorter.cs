@@ -12,7 +12,10 @@ namespace Kvorum.Server.Etcd.Snapshots;
 internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchBytes, CancellationToken cancel)
     : IRowVisitor
 {
-    /// <summary>The bytes of rows sorted at a time. Their index may need as much memory again.</summary>
+    /// <summary>
+    /// The total size of the rows that are sorted in memory at one time. The sort index may need the same amount of
+    /// memory in addition.
+    /// </summary>
     public const int BatchBytes = 16 << 20;
 
     /// <summary>A row's header in the file: value length (u32), stored length (u32), revision length (u8).</summary>
@@ -68,7 +71,8 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
         return new SortedRows(file, _runs);
     }
 
-    /// <returns>The value's length after compression in place.</returns>
+    /// <summary>Compresses a value in place, if its size is in the range that is worth compressing.</summary>
+    /// <returns>The value's new length.</returns>
     private int Compress(Span<byte> value)
     {
         if (value.Length is < CompressedBytesMin or > CompressedBytesMax)

@@ -36,7 +36,7 @@ internal sealed class ScratchFile : IDisposable
         lock (Naming)
         {
             _file = disk.Open(path, create: true);
-            disk.Delete(path); // Frees the name at once, also on Windows.
+            disk.Delete(path); // The name is removed at once, even on Windows; the open file stays usable.
         }
     }
 

@@ -10,11 +10,14 @@ namespace Kvorum.Server.Etcd.Snapshots;
 internal sealed class SnapshotContent : IDisposable
 {
     /// <summary>
-    /// The size of the reference that an import holds instead of a row: file offset (i64) and length (i32).
+    /// The size of a reference to a row in the snapshot file: an offset (i64) and a length (i32). An import keeps these
+    /// references in memory instead of the rows.
     /// </summary>
     private const int ReferenceBytes = 12;
 
-    /// <summary>How often an import reads the rows: once each to index, to hash and to write them.</summary>
+    /// <summary>
+    /// The number of times that an import reads the rows: once to index them, once to hash them and once to write them.
+    /// </summary>
     private const int ImportPasses = 3;
 
     private readonly string _path;
@@ -28,8 +31,13 @@ internal sealed class SnapshotContent : IDisposable
     private int _passes = 1;
     private byte[] _row = [];
 
-    /// <param name="mayLackHash">Accepts a database copied from a data directory, which has no hash.</param>
-    /// <param name="scratchPath">Where pipes and archives are unpacked; by default the temporary directory.</param>
+    /// <param name="mayLackHash">
+    /// Whether to accept a file without a trailing hash, such as a database copied from a data directory.
+    /// </param>
+    /// <param name="scratchPath">
+    /// The directory for temporary files, which are needed if the input is a pipe or an archive. Default: the system's
+    /// temporary directory.
+    /// </param>
     /// <exception cref="IOException">The file cannot be read.</exception>
     /// <exception cref="InvalidDataException">The file is not a snapshot, or is corrupt.</exception>
     public SnapshotContent(
@@ -38,7 +46,7 @@ internal sealed class SnapshotContent : IDisposable
         : this(
             new SnapshotSource(path, scratchPath ?? Path.GetTempPath(), cancel).Open(),
             path == SnapshotSource.StandardInput ? "stdin" : path,
-            mayLackHash || Directory.Exists(path), // The database in a data directory never has a hash.
+            mayLackHash || Directory.Exists(path), // A directory is an etcd data directory, whose database has no hash.
             Cancellable(progress, cancel))
     {
     }
@@ -111,7 +119,8 @@ internal sealed class SnapshotContent : IDisposable
     }
 
     /// <summary>
-    /// Opens etcd's member/snap/db for conversion, even if a node has already converted an earlier database there.
+    /// Opens the database file of an etcd data directory (member/snap/db), to convert it to Kvorum's format. Unlike the
+    /// public constructor, this does not refuse a directory that a Kvorum node has already converted once.
     /// </summary>
     public static SnapshotContent OpenDatabase(string path, CancellationToken cancel) =>
         new(SnapshotSource.OpenFile(path), path, mayLackHash: true, Cancellable(null, cancel));
@@ -125,7 +134,10 @@ internal sealed class SnapshotContent : IDisposable
     /// <exception cref="InvalidDataException">A row cannot be stored.</exception>
     public IEnumerable<(Revision At, V3.KeyValue Row)> Rows() => StoredRows().Select(row => (row.At, row.Row));
 
-    /// <summary>SHA-256 of the data alone: it is the same for all members that were restored from one file.</summary>
+    /// <summary>
+    /// Computes a SHA-256 hash of the stored data only, without member-specific metadata. The hash is the same for all
+    /// members that were restored from the same file.
+    /// </summary>
     /// <exception cref="InvalidDataException">A restore would reject the file.</exception>
     public string HashData()
     {
@@ -233,7 +245,9 @@ internal sealed class SnapshotContent : IDisposable
     }
 
     /// <summary>Validates the snapshot's content and, if a state is given, loads the content into it.</summary>
-    /// <param name="detached">The revisions of rows to load without their lease.</param>
+    /// <param name="detached">
+    /// The revisions of the rows that must be loaded with no lease attached, because their lease does not exist.
+    /// </param>
     private (long Revision, long Compacted) Fill(InitialState? state, HashSet<Revision> detached)
     {
         var auth = Auth;

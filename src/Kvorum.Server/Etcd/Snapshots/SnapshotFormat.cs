@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>Detects the format of a supposed snapshot file from its first bytes.</summary>
+/// <summary>Identifies, from its first bytes, the format of a file that was given as a snapshot.</summary>
 internal static class SnapshotFormat
 {
     /// <summary>How many bytes are examined. This covers every signature, including tar's at offset 257.</summary>
@@ -21,7 +21,10 @@ internal static class SnapshotFormat
 
     public static bool IsTar(ReadOnlySpan<byte> head) => head.Length == HeadBytes && head[257..].StartsWith("ustar"u8);
 
-    /// <summary>Describes a file that is not a database for an error message, with advice where possible.</summary>
+    /// <summary>
+    /// Returns text for an error message that says what a file is, given that it is not a database. Adds advice where
+    /// possible.
+    /// </summary>
     public static string Describe(ReadOnlySpan<byte> head, string path) => head switch
     {
         [] => "an empty file",
