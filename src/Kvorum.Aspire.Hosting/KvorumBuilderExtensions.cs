@@ -14,7 +14,8 @@ public static class KvorumBuilderExtensions
     /// directory. <c>WaitFor</c> waits until it serves linearizable reads.
     /// </summary>
     /// <remarks>
-    /// Publishing deploys no nodes: the connection string becomes the secret parameter <c>NAME-connection-string</c>.
+    /// When the application is published, no nodes are deployed. The connection string then comes from the secret
+    /// parameter <c>NAME-connection-string</c>.
     /// </remarks>
     /// <param name="name">The name of the resource and of its connection string.</param>
     /// <param name="nodes">From 1 to 9. Raising it keeps the data: the new nodes join the cluster.</param>
@@ -89,8 +90,8 @@ public static class KvorumBuilderExtensions
     }
 
     /// <remarks>
-    /// The endpoints are not proxied, because a proxy would accept connections for a dead node, and members advertise
-    /// their own ports.
+    /// The endpoints do not use Aspire's proxy, for two reasons. The proxy would accept connections even for a dead
+    /// node, and members advertise their own ports rather than the proxy's.
     /// </remarks>
     private static void AddNode(IResourceBuilder<KvorumResource> cluster, int index) =>
         cluster.ApplicationBuilder.AddResource(cluster.Resource.Nodes[index])

@@ -3,8 +3,9 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Checks that the cluster serves this application. It reads no key, so it needs no permissions: listing the members
-/// proves a quorum, and an empty transaction returns the revision. The node itself reports problems that block writes.
+/// A health check that tests whether this application can use the cluster. It reads no key, so it needs no permissions.
+/// It lists the members to prove that there is a quorum, and runs an empty transaction to get the revision. It then
+/// asks the node for any problems that block writes.
 /// </summary>
 internal sealed class ClusterHealth(KvorumClient client, TimeSpan? timeout) : IHealthCheck
 {

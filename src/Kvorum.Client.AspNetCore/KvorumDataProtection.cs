@@ -7,7 +7,7 @@ namespace Kvorum.Client;
 /// <summary>Shares ASP.NET Core's Data Protection keys among the instances of an application.</summary>
 public static class KvorumDataProtection
 {
-    /// <summary>Where the keys are stored by default.</summary>
+    /// <summary>The default name (key prefix) under which the Data Protection keys are stored.</summary>
     public const string DefaultName = "DataProtection-Keys";
 
     /// <summary>

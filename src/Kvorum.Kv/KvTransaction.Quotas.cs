@@ -31,7 +31,8 @@ internal sealed partial class KvTransaction
     {
         for (var use = Quotas.State.Find(key); use is not null; use = use.Parent)
         {
-            // Look up the size of the replaced value only if the quota is nearly full.
+            // First assume that the key is new, which needs no lookup. Only if that would exceed the quota, look up the
+            // size of the value that is being replaced.
             if (!use.Allows(Growth.Of(key.Length, null, length))
                 && use.Check(Growth.Of(key.Length, LengthOf(key), length)) is { } excess)
             {
@@ -43,9 +44,10 @@ internal sealed partial class KvTransaction
     }
 
     /// <summary>
-    /// Whether a put with a TTL would replace one of the sender's leases instead of adding one. That is so if the key
-    /// is alone on the lease that an earlier such put created (<see cref="OwnLease"/>), and the sender owns that lease.
-    /// Always false for a sender without per-user limits.
+    /// Whether a put with a TTL on this key would leave the sending user's number of leases unchanged, because the new
+    /// lease replaces an old one. This requires that an earlier put with a TTL created the key's current lease
+    /// (<see cref="OwnLease"/>), that no other key uses that lease, and that the user owns it. Always false if no
+    /// per-user limits apply to the sender.
     /// </summary>
     public bool HasOwnLease(ReadOnlySpan<byte> key) =>
         LimitedUser is { } user && engine.TryGetNewest(key, out var row)
@@ -68,12 +70,16 @@ internal sealed partial class KvTransaction
             : new CommandResult(CommandStatus.TooManyLeases, Revision);
     }
 
-    /// <returns>Null if the transaction's work needs no measuring, or the cluster version has no such rule.</returns>
+    /// <returns>
+    /// The transaction's measured work, for checking against the user's work limit. Null if no per-user limits apply to
+    /// the sender, if the transaction needs no measuring, or before the cluster version <c>ActualWork</c>.
+    /// </returns>
     public TxnWork? MeasureWork(Txn txn) => ClusterVersion >= Kv.ClusterVersion.ActualWork && LimitedUser is { } user
         ? TxnWork.Of(txn, this, user, Quotas.State.FindWorkQuota(user), ClusterVersion)
         : null;
 
-    /// <returns>Null unless the transaction exceeds the work limit of cluster version 6.</returns>
+    /// <summary>Enforces the user's limit on a transaction's work by the rule of cluster version 6.</summary>
+    /// <returns>The refusal, or null if the limit is not exceeded or the cluster is at another version.</returns>
     public CommandResult? RefuseWork(Txn txn)
     {
         if (ClusterVersion != Kv.ClusterVersion.Quotas || LimitedUser is not { } user

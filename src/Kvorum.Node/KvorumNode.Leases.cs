@@ -134,7 +134,7 @@ public sealed partial class KvorumNode
     public long LeaseSecondsLeft(long id) => _leases.SecondsLeft(id);
 
     /// <summary>
-    /// Restarts the TTL of every stored lease at the current tick, and subscribes to later lease changes.
+    /// Starts the expiry timer of every stored lease from the current tick, and subscribes to later lease changes.
     /// </summary>
     private void FollowLeases() => _recovery.Machine.FollowLeases(change =>
     {

@@ -2,15 +2,18 @@ namespace Kvorum.RocksDb;
 
 /// <summary>
 /// Runs a full RocksDB compaction in the background, which frees the space of deleted rows and removes their deletion
-/// markers. RocksDB compacts by itself only as writes arrive, so it would never do so on an idle node, or in a store
-/// that refuses writes because it exceeds its quota.
+/// markers. RocksDB starts compactions only in response to writes. Without this class it would never free that space on
+/// an idle node, or in a store that refuses writes because it exceeds its quota.
 /// </summary>
 internal sealed class SpaceReclaimer(Database database) : IDisposable
 {
     /// <summary>The minimum number of deletion markers that justifies a flush and compaction.</summary>
     public const int MarkersMin = 10_000;
 
-    /// <summary>A compaction to remove deletion markers may rewrite at most this many bytes per marker.</summary>
+    /// <summary>
+    /// Limits the cost of removing deletion markers: a compaction runs for that purpose only if the database has at
+    /// most this many bytes of data per marker.
+    /// </summary>
     public const int BytesPerMarker = 256;
 
     private Task _merges = Task.CompletedTask;
@@ -19,8 +22,9 @@ internal sealed class SpaceReclaimer(Database database) : IDisposable
     public bool IsBusy => !_merges.IsCompleted;
 
     /// <summary>
-    /// The approximate number of deletion markers that scans may encounter. It starts at half the number in the files,
-    /// because the other half is in compaction's work list, which is never scanned again.
+    /// The approximate number of deletion markers (tombstones) that scans may have to skip. The initial value is half
+    /// the number in RocksDB's files. The other half are for deleted entries of the work list that MVCC compaction
+    /// uses, and those entries are never scanned again.
     /// </summary>
     public long Markers { get; set; } = database.SumOfTables("# deletions") / 2;
 

@@ -2,11 +2,12 @@ using System.Globalization;
 
 namespace Kvorum.Client;
 
-/// <summary>Adds items to a queue, and moves those that failed. Thread-safe.</summary>
+/// <summary>Adds items to a queue, and moves the items whose processing failed to new keys. Thread-safe.</summary>
 internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
 {
     /// <summary>
-    /// After this many failed attempts, an item loses its position and moves behind the waiting items.
+    /// After this many failed processing attempts, an item loses its position in the queue and is moved behind the
+    /// items that are waiting.
     /// </summary>
     public const int AttemptsInPlace = 2;
 
@@ -16,23 +17,24 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         new() { IsKeysOnly = true, IsDescending = true, Limit = 1, SkipsCount = true };
 
     /// <summary>
-    /// Set once the cluster has refused a conditional enqueue. Later enqueues read the highest timestamp first, and
-    /// then write without a range condition. Such a condition needs read permission, counts against the user's work
-    /// quota, and makes the request larger.
+    /// Set once the cluster has refused an enqueue transaction that has a range condition. Such a condition can cause a
+    /// refusal because it needs read permission, counts against the user's work quota, and makes the request larger.
+    /// Later enqueues read the highest timestamp in a separate request, and then write without a range condition.
     /// </summary>
     private volatile bool _readsFirst;
 
     private volatile bool _isReadDenied;
 
     /// <summary>
-    /// The timestamp of a recent enqueue. The next one starts above it, even if this machine's clock lags.
+    /// The timestamp that a recent enqueue used. The next enqueue proposes a higher timestamp, even if this machine's
+    /// clock is behind.
     /// </summary>
     private long _lastStamp;
 
     /// <summary>
-    /// Enqueues the values. Items are dequeued in the order of the timestamps in their keys. The local clock only
-    /// suggests a timestamp, which is raised if an existing item has a higher one, so the order does not depend on any
-    /// clock.
+    /// Enqueues the values. Items are dequeued in the order of the timestamps in their keys. A new item's timestamp
+    /// comes from the local clock, but is raised above that of any existing item. The order is therefore correct even
+    /// if clocks are wrong.
     /// </summary>
     public async Task AppendAsync(IReadOnlyList<Bytes> values, CancellationToken cancel)
     {
@@ -46,8 +48,9 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
                     .Else(Step.List(later, Last));
                 var result = await client.CommitAsync(append, options: null, cancel).ConfigureAwait(false);
 
-                // If a later timestamp exists, append right after it without checking the range again. Any item that is
-                // added in between comes from a concurrent enqueue, so either order is correct.
+                // If the queue already has an item with a later timestamp, append just after the last item, without
+                // checking the range again. Any item added since the transaction comes from a concurrent enqueue, so
+                // either order of the two is correct.
                 if (result.Succeeded || (result.Steps is [{ Item: { } last }]
                     && await TryAppendAsync(values, StampAfter(last), letter: null, cancel).ConfigureAwait(false)))
                 {
@@ -56,12 +59,13 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
             }
             catch (KvorumRefusedException)
             {
-                // Fall back to reading first. If the refusal has another cause, the code below throws it again.
+                // From now on, read the last item in a separate request before appending. If the transaction was
+                // refused for a reason that this does not avoid, the code below throws the same error.
                 _readsFirst = true;
             }
         }
 
-        // The condition fails only if another call drew the same ids.
+        // TryAppendAsync fails only if another call generated the same random item ids. Retry with new ids.
         while (!await TryAppendAsync(values, await ReadStampAsync(cancel).ConfigureAwait(false), letter: null, cancel)
             .ConfigureAwait(false))
         {
@@ -69,7 +73,8 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         }
     }
 
-    /// <returns>False if it was already requeued or deleted.</returns>
+    /// <summary>Moves a dead-letter item back into the queue.</summary>
+    /// <returns>False if the item was already requeued or deleted.</returns>
     public async Task<bool> RequeueAsync(KeyValue letter, CancellationToken cancel)
     {
         while (!await TryAppendAsync([letter.Value], await ReadStampAsync(cancel).ConfigureAwait(false), letter, cancel)
@@ -86,8 +91,8 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     }
 
     /// <summary>
-    /// Moves a failed item. Depending on its attempts, it returns to the front, goes behind the other items with a
-    /// retry delay, or becomes a dead letter.
+    /// Moves an item whose processing failed. Depending on the number of failed attempts, the item returns to the front
+    /// of the queue, goes behind the other items with a retry delay, or becomes a dead letter.
     /// </summary>
     /// <param name="guard">Creates a transaction whose conditions ensure that no other consumer has the item.</param>
     /// <param name="attempts">The number of failed attempts.</param>
@@ -127,16 +132,17 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     }
 
     /// <summary>
-    /// Returns a taken item to the front of the queue. The item gets a new key, because attempts are counted by the
-    /// key's version, which cannot be lowered.
+    /// Returns a reserved item to the front of the queue. The item is moved to a new key, because the old key's version
+    /// counts the attempts, and a key's version cannot be lowered.
     /// </summary>
-    /// <param name="attempts">The number of attempts that remain counted.</param>
+    /// <param name="attempts">The number of attempts to record in the new key.</param>
     public Task<Bytes?> ReturnAsync(Transaction guard, KeyValue item, long attempts) =>
         MoveAsync(guard, item, KeyOf(new QueueId(ItemState.Retry, item.ModRevision, attempts)));
 
     /// <summary>
-    /// Undoes the count of the current attempt while the client is being disposed. The item's work may still be
-    /// running, so the item stays reserved until its lease is revoked or expires.
+    /// Records that the current attempt does not count towards the item's number of attempts. It is called while the
+    /// client is being disposed. The application may still be processing the item, so the item stays reserved until the
+    /// consumer's lease is revoked or expires.
     /// </summary>
     public Task RefundAsync(Reservation own)
     {
@@ -152,8 +158,9 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     public Bytes KeyOf(QueueId id) => QueueKeys.Join(keys.Items, id.ToString());
 
     /// <summary>
-    /// Moves an item and delays its retry. A marker key under <c>taken/</c> is attached to a lease that expires with
-    /// the delay, so consumers of every release skip the item until then.
+    /// Moves a failed item to a new key, and delays its retry. It also writes a marker key under <c>taken/</c>,
+    /// attached to a lease that expires when the delay ends. Consumers of every release skip an item while its marker
+    /// exists.
     /// </summary>
     private async Task<Bytes?> DelayAsync(Transaction guard, KeyValue item, Bytes to, TimeSpan delay)
     {
@@ -185,7 +192,8 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         .Then(Step.Delete(item.Key), Step.Delete(keys.MarkerOf(item.Key)), Step.Put(to, item.Value, item.LeaseId));
 
     /// <returns>
-    /// The timestamp after that of the given item; null if there is none, in which case random ids must be used.
+    /// The timestamp in the item's key plus one. Null if the key has no timestamp or already has the highest one; the
+    /// caller must then use random item ids.
     /// </returns>
     private static long? StampAfter(KeyValue last) =>
         QueueId.StampOf(last.Key.Span) is < QueueId.StampMax and var stamp ? stamp + 1 : null;
@@ -224,7 +232,9 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     }
 
     /// <summary>Returns a timestamp that is higher than those of all enqueued items.</summary>
-    /// <returns>Null if the ids must be random.</returns>
+    /// <returns>
+    /// Null if no such timestamp exists or the queue may not be read. The caller must then use random item ids.
+    /// </returns>
     private async Task<long?> ReadStampAsync(CancellationToken cancel)
     {
         if (_isReadDenied)
@@ -234,8 +244,8 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
 
         try
         {
-            // List only the keys from the proposed timestamp on, because etcd sorts the entire range to find its last
-            // key.
+            // List only the keys whose timestamp is at least the proposed one. This keeps the range small, which
+            // matters because etcd sorts the entire range to find its last key.
             var stamp = ProposeStamp();
             var page = await client.ListAsync(StampedFrom(stamp), Last, cancel).ConfigureAwait(false);
             return page.Items is [var last] ? StampAfter(last) : stamp;

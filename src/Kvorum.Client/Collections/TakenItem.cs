@@ -1,8 +1,9 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// An item reserved from a <see cref="DistributedQueue{T}"/>. <see cref="CompleteAsync"/> removes it. It returns to the
-/// queue if it is disposed without that, or if this process fails. The reservation has the guarantees of a lock.
+/// An item that this consumer has reserved from a <see cref="DistributedQueue{T}"/>. <see cref="CompleteAsync"/>
+/// removes the item from the queue. The item returns to the queue if it is disposed without being completed, or if this
+/// process fails. The reservation gives the same guarantees as a lock.
 /// </summary>
 /// <remarks>
 /// Disposing the item without completing it counts as a failed attempt. After the first failure, the item returns to
@@ -47,16 +48,17 @@ public sealed class TakenItem<T> : HeldLock
     internal bool IsSettled => _isCompleting || _isReleased;
 
     /// <summary>
-    /// Compares the mod revision rather than the create revision, because the next consumer of an
-    /// <see cref="ItemState.Held"/> item may rewrite the same key.
+    /// The condition that this consumer still holds the item. It compares the key's mod revision rather than its create
+    /// revision, because the next consumer of an <see cref="ItemState.Held"/> item may overwrite the same key, which
+    /// leaves the create revision unchanged.
     /// </summary>
     private protected override Condition HeldCondition => Condition.ModRevision(Key, Token);
 
     private protected override bool HasLeftKey => _isReleased && !_own.IsMarked;
 
     /// <summary>
-    /// Removes the item from the queue, and runs the given steps in the same transaction. Their effects therefore
-    /// happen once, however often the item was taken.
+    /// Removes the item from the queue, and runs the given steps in the same transaction. The steps therefore take
+    /// effect only once, even if the item was taken several times.
     /// </summary>
     /// <exception cref="KvorumLockLostException">
     /// The item returned to the queue, and another consumer may have it; nothing was changed.
@@ -65,8 +67,9 @@ public sealed class TakenItem<T> : HeldLock
     {
         _isCompleting = true;
 
-        // Always delete the marker key. A consumer of an older release does not recognize the Held state, and may have
-        // reserved the item too. Deleting its marker makes its own completion fail.
+        // Always delete the item's marker key (under taken/). A consumer of an older release does not recognize the
+        // Held state, so it may have reserved the same item by writing that key. Deleting the key makes that consumer's
+        // CompleteAsync fail.
         var complete = new Transaction().Then(Step.Delete(_own.Item.Key), Step.Delete(_own.Marker))
             .Then([.. steps ?? []]);
         await CommitAsync(complete, options: null, cancel).ConfigureAwait(false);
@@ -79,12 +82,16 @@ public sealed class TakenItem<T> : HeldLock
         await EndAttemptAsync().ConfigureAwait(false);
         if (_client.IsClosing)
         {
-            // Wait for the write that undoes the attempt's count, because it needs the lease, which is revoked next.
+            // Wait for RefundAsync, which records that this attempt does not count. Its write needs the lease, and the
+            // closing client is about to revoke that lease.
             await _refund.Value.ConfigureAwait(false);
         }
     }
 
-    /// <summary>Undoes the count of this attempt if the client is disposed during a graceful shutdown.</summary>
+    /// <summary>
+    /// If the application is shutting down gracefully and the item was not completed, records that this attempt does
+    /// not count towards the item's number of attempts.
+    /// </summary>
     private async Task RefundAsync()
     {
         BackgroundCalls.Begin();

@@ -2,12 +2,16 @@ using System.Collections.Immutable;
 
 namespace Kvorum.Client;
 
-/// <summary>The keys of the items for which the cluster recently refused a write. Thread-safe.</summary>
+/// <summary>
+/// The keys of the queue items that could not be updated recently because the cluster refused the write. Thread-safe.
+/// </summary>
 internal sealed class UnmovableItems(TimeProvider time)
 {
     public const int KeyBytesMax = 1 << 20;
 
-    /// <summary>How long after the last refusal the set is cleared, so that the writes are retried.</summary>
+    /// <summary>
+    /// The set is cleared this long after the cluster last refused a write, so that the refused writes are tried again.
+    /// </summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMinutes(1);
 
     private readonly object _lock = new();

@@ -4,22 +4,23 @@ using System.Security.Cryptography;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Generates and recognizes the ids of leases that belong to a single key. A client that detaches the key can see from
-/// the id that the lease is now unused, and revoke it. Leases that an application shares among keys are unaffected.
+/// Generates and recognizes the ids of leases that were created for a single key. When a client detaches a key from
+/// such a lease, the id tells the client that no other key uses the lease, so the client can revoke it. Leases that an
+/// application shares among several keys are not affected.
 /// </summary>
 internal static class KeyLease
 {
     private const int DrawnBits = 32;
 
     /// <summary>
-    /// The bits of the serial number in a server-generated id, after 43 bits of the key's hash (docs/formats.md,
-    /// "Commands").
+    /// The number of bits in the serial number of a server-generated lease id. Such an id consists of 43 bits of the
+    /// key's hash, followed by the serial number (docs/formats.md, "Commands").
     /// </summary>
     private const int SerialBits = 20;
 
     /// <summary>
-    /// Returns an id with 31 bits of the key's hash and 32 random bits. It never equals a server-generated id for the
-    /// key.
+    /// Generates a lease id for the key from 31 bits of the key's hash and 32 random bits. The result never equals an
+    /// id that the server would generate for the same key.
     /// </summary>
     public static long Draw(Bytes key)
     {
@@ -29,7 +30,8 @@ internal static class KeyLease
     }
 
     /// <summary>
-    /// Whether the lease was created for this key. About one in two billion other leases is a false positive.
+    /// Whether the lease id shows that the lease was created for this key. The test compares hash bits, so it wrongly
+    /// returns true for about one in two billion unrelated leases.
     /// </summary>
     public static bool IsOf(Bytes key, long leaseId) => leaseId != 0 && (leaseId ^ OwnIdOf(key)) >> DrawnBits == 0;
 

@@ -4,20 +4,21 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Protects a client's leases against thread pool starvation, which would delay their timers and renewals. While there
-/// are leases, a dedicated thread signals those that have expired. If renewals are late and the pool has a backlog, a
-/// second thread renews them. Thread-safe.
+/// Protects a client's leases against thread pool starvation, which would delay their timers and renewals. While the
+/// client has leases, a dedicated thread reports each expired lease as lost. If renewals are late and the thread pool
+/// has a backlog, a second dedicated thread renews the leases. Thread-safe.
 /// </summary>
 internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions options)
 {
     /// <summary>
-    /// The renewals per blocking call. Each request takes at most 16 bytes, and each response less than 100.
+    /// The maximum number of leases that are renewed in one blocking call. Each renewal request takes at most 16 bytes,
+    /// and each response less than 100.
     /// </summary>
     private const int BatchMax = BlockingCall.FrameBytesMax / 32;
 
     /// <summary>
-    /// A renewal counts as late when less than this fraction of the TTL is left. It is normally sent when two thirds
-    /// are left.
+    /// A lease's renewal counts as late once less than this fraction of the TTL is left. Renewals are normally sent
+    /// when two thirds of the TTL are left.
     /// </summary>
     private const double LateShare = 0.6;
 
@@ -114,7 +115,7 @@ internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions op
         if (endpoint.Url == KvorumClientOptions.InProcessUrl)
         {
             _failures++;
-            return; // Skip an embedded node, which could not respond because it uses the same starved thread pool.
+            return; // Skip an embedded node. It runs on the same starved thread pool, so it could not respond.
         }
 
         foreach (var batch in late.OrderBy(lease => lease.Left).Chunk(BatchMax))

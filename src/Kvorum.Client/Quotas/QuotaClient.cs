@@ -6,8 +6,9 @@ namespace Kvorum.Client;
 
 /// <summary>Manages quotas and reports usage. Changes need the role <c>root</c>.</summary>
 /// <remarks>
-/// A quota is replaced as a whole, and one without limits is removed. On etcd and on nodes without quotas, every call
-/// throws <see cref="KvorumRefusedException"/> with the reason <c>Unimplemented</c>.
+/// Setting a quota replaces all of its limits, and setting a quota with no limits removes it. If the server is etcd or
+/// a Kvorum node that does not support quotas, every call throws <see cref="KvorumRefusedException"/> with the reason
+/// <c>Unimplemented</c>.
 /// </remarks>
 public sealed class QuotaClient
 {
@@ -33,7 +34,10 @@ public sealed class QuotaClient
         return SetAsync(PathOfPrefix(prefix), QuotaJson.Of(limits), cancel);
     }
 
-    /// <summary>Limits a user, who need not exist yet. Users with the role <c>root</c> are never limited.</summary>
+    /// <summary>
+    /// Sets the limits for a user. The user does not have to exist yet. Limits never apply to users with the role
+    /// <c>root</c>.
+    /// </summary>
     /// <returns>Warnings, such as that the user does not exist.</returns>
     /// <exception cref="ArgumentOutOfRangeException">A limit is negative.</exception>
     public Task<IReadOnlyList<string>> SetUserAsync(string user, UserLimits limits, CancellationToken cancel = default)
@@ -42,7 +46,7 @@ public sealed class QuotaClient
         return SetAsync(PathOfUser(user), QuotaJson.Of(limits), cancel);
     }
 
-    /// <summary>Sets the limits that apply to each user who lacks its own.</summary>
+    /// <summary>Sets the default limits, which apply to every user who has no individual limits.</summary>
     /// <returns>Warnings, such as that authentication is off.</returns>
     /// <exception cref="ArgumentOutOfRangeException">A limit is negative.</exception>
     public Task<IReadOnlyList<string>> SetDefaultAsync(UserLimits limits, CancellationToken cancel = default)
@@ -63,8 +67,8 @@ public sealed class QuotaClient
     public Task<bool> RemoveDefaultAsync(CancellationToken cancel = default) => RemoveAsync("default", cancel);
 
     /// <summary>
-    /// Lists quotas with their usage. Users other than root see only their own, and those of prefixes that they may
-    /// read.
+    /// Lists quotas with their usage. A user other than root sees only that user's own quota and the quotas of the
+    /// prefixes that the user may read.
     /// </summary>
     public async Task<QuotaList> ListAsync(CancellationToken cancel = default)
     {
@@ -81,8 +85,9 @@ public sealed class QuotaClient
     }
 
     /// <summary>
-    /// Measures the readable keys under a prefix, with or without quotas. It scans them without their values, in as
-    /// many requests as that takes, so the sums are approximate while keys change.
+    /// Measures the storage used by the keys under a prefix that the caller may read, whether or not any quota is set.
+    /// It scans the keys without fetching their values, and may need several requests to do so. The totals are
+    /// therefore approximate if keys change during the scan.
     /// </summary>
     /// <param name="prefix">At most 1,024 bytes; empty for all keys.</param>
     /// <param name="delimiter">
@@ -129,7 +134,8 @@ public sealed class QuotaClient
     }
 
     /// <summary>
-    /// Merges a page into the result. The last prefix in key order is always kept, because the next page may add to it.
+    /// Merges one page of usage data into the result, keeping the <c>limit</c> largest prefixes. The last prefix in key
+    /// order is also kept, because the next page may contain more of its keys.
     /// </summary>
     internal static StoreUsage Merge(StoreUsage before, StoreUsage page, int limit)
     {
@@ -168,7 +174,8 @@ public sealed class QuotaClient
     }
 
     /// <summary>
-    /// Combines two nodes' reports. Leases and sessions are cluster-wide, so only the other values are summed.
+    /// Combines two nodes' usage reports for a user. Each node already reports the cluster-wide numbers of leases and
+    /// sessions, so only the other values are summed.
     /// </summary>
     private static UserUsage Sum(UserUsage first, UserUsage second) => first with
     {

@@ -13,8 +13,9 @@ namespace Kvorum.Commands.Client;
 internal static class RelayedStatus
 {
     /// <summary>
-    /// Adds relayed reports for unreachable members. They are for display only: a node with
-    /// <see cref="NodeReport.Via"/> cannot be called from here.
+    /// Adds status reports for unreachable members, fetched through a reachable node. These reports have
+    /// <see cref="NodeReport.Via"/> set, and are for display only, because this process cannot send requests to those
+    /// members.
     /// </summary>
     public static async Task<ClusterView> AddAsync(
         ClusterView view, KvorumClient client, TimeSpan timeout, CancellationToken cancel)
@@ -43,9 +44,9 @@ internal static class RelayedStatus
     }
 
     /// <summary>
-    /// Whether this machine can reach the members' advertised URLs, in which case a failing URL indicates a problem
-    /// with that member. Reaching only one loopback URL proves nothing, because it may be a forwarded port with the
-    /// same number.
+    /// Whether this machine can reach the URLs that the members advertise. If it can, a URL that fails indicates a
+    /// problem with that member rather than with the route to the cluster. Reaching only a single loopback URL is not
+    /// enough evidence, because that URL may be a forwarded port that happens to have the advertised port number.
     /// </summary>
     private static bool ReachesAdvertisedUrls(ClusterView view)
     {

@@ -3,7 +3,9 @@ namespace Kvorum.Commands.Client;
 /// <summary>Reads a value from a command-line argument, or from stdin if the argument is '-'.</summary>
 internal static class ValueInput
 {
-    /// <summary>The largest value that a node can accept with any max-request-bytes.</summary>
+    /// <summary>
+    /// The size of the largest value that a node can accept, even with the highest allowed --max-request-bytes.
+    /// </summary>
     private static readonly int BytesMax = Kv.CommandLimits.Ceiling.ValueBytes;
 
     public static async Task<byte[]> ReadAsync(string value, CancellationToken cancel)

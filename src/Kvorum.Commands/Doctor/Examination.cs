@@ -8,7 +8,7 @@ namespace Kvorum.Commands.Doctor;
 /// <summary>Samples every node's status, readiness and metrics twice, so that the diagnosis can see trends.</summary>
 internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
 {
-    /// <summary>The time between the two samples, which exceeds a typical election.</summary>
+    /// <summary>The time between the two samples. It is longer than a typical election takes.</summary>
     public static readonly TimeSpan Pause = TimeSpan.FromSeconds(2);
 
     public async Task<Checkup> RunAsync(CancellationToken cancel)
@@ -16,7 +16,8 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
         var clock = Stopwatch.StartNew();
         var (_, before) = await SampleAsync(timeout, cancel).ConfigureAwait(false);
 
-        // If a hung node used up the timeout, skip the pause and shorten the second timeout.
+        // If a hung node made the first sample take the whole timeout, enough time has passed between the samples. Skip
+        // the pause, and use a shorter timeout for the second sample.
         var hasWaited = clock.Elapsed >= timeout && timeout >= Pause;
         if (!hasWaited && before.Any(look => look.Report.Problem is null))
         {

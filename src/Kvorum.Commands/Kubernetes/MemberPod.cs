@@ -6,8 +6,8 @@ namespace Kvorum.Commands.Kubernetes;
 internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
 {
     /// <summary>
-    /// How long a pod must be unready to count as down. It exceeds an election or a restart, during which an unready
-    /// pod may still vote.
+    /// How long a pod must be unready before it counts as down. This is longer than an election or a restart takes,
+    /// because a pod that is unready for such a reason may still vote.
     /// </summary>
     public static readonly TimeSpan OutageMin = TimeSpan.FromMinutes(1);
 
@@ -22,7 +22,10 @@ internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
 
     public bool IsTerminating => DeletedAt is not null;
 
-    /// <summary>Whether the pod is still terminating long after its grace period, as on a dead node.</summary>
+    /// <summary>
+    /// Whether the pod is still terminating long after its grace period ended, as happens when its Kubernetes node has
+    /// died.
+    /// </summary>
     public bool IsAbandoned => now - DeletedAt >= OutageMin;
 
     public bool IsReady => !IsTerminating && (string?)ReadyCondition?["status"] == "True";
@@ -36,7 +39,10 @@ internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
     /// <summary>Whether the container has passed its startup probe and has not restarted recently.</summary>
     public bool HasStarted => IsRunning && (bool?)Container?["started"] is not false && !HasJustRestarted;
 
-    /// <summary>Whether the pod is ready, or may be unready only for lack of a quorum.</summary>
+    /// <summary>
+    /// Whether the pod may be healthy. That is so if it is ready, or if it is running and was ready before, because it
+    /// may then be unready only because the cluster has no quorum.
+    /// </summary>
     public bool MayWork => IsReady || (IsRunning && !WasNeverReady);
 
     private DateTimeOffset? DeletedAt => (DateTimeOffset?)json["metadata"]?["deletionTimestamp"];
@@ -54,8 +60,8 @@ internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
         && now - (DateTimeOffset?)Container?["state"]?["running"]?["startedAt"] < OutageMin;
 
     /// <summary>
-    /// Whether the pod's readiness has never changed. The kubelet's first report sets both the start time and the Ready
-    /// condition's transition time, so the two then still match.
+    /// Whether the pod's readiness has never changed. The kubelet's first status report sets the pod's start time and
+    /// the Ready condition's transition time together, so the two times match until the readiness changes.
     /// </summary>
     private bool WasNeverReady => (DateTimeOffset?)ReadyCondition?["lastTransitionTime"]
         - (DateTimeOffset?)json["status"]?["startTime"] <= Precision;

@@ -114,7 +114,7 @@ internal sealed class ExportReader(Stream file)
             }
         }
 
-        // etcdctl omits the list of an empty range.
+        // etcdctl omits the "kvs" list if the exported range has no keys.
         var isEmptyRange = hasHeader && !countsKeys;
         if (!hasList && !isEmptyRange)
         {

@@ -55,8 +55,9 @@ internal static class LeaderCommand
 
     private static async Task<RestResponse> MoveAsync(KvorumClient cluster, string? to, CancellationToken cancel)
     {
-        // A request without a target is never retried, because a retry could move the leadership a second time. Record
-        // the current leader instead, to detect the transfer if the response is lost.
+        // A transfer request without a target is never retried, because a retry could move the leadership a second
+        // time. Note the current leader first. If the response is lost, a different leader then shows that the transfer
+        // happened.
         var former = to is null ? await LeaderAsync(cluster, cancel).ConfigureAwait(false) : null;
         var request = RestRequest.Write(HttpMethod.Post, Path, new JsonObject().WithOptional("to", to));
         var clock = Stopwatch.StartNew();

@@ -191,8 +191,8 @@ internal static class MemberCommand
     }
 
     /// <summary>
-    /// Returns a function that waits until the node is a voter. Returns null if the node was already a voter and no
-    /// membership change can be in progress.
+    /// Returns a function that waits until the node is a voter. Returns null if there is nothing to wait for: the node
+    /// was already a voter, and no membership change can be in progress.
     /// </summary>
     private static Func<Task<byte[]>>? VoterWait(
         MemberWait wait, byte[] response, string node, CancellationToken cancel)
@@ -207,7 +207,10 @@ internal static class MemberCommand
     private static string MemberName(ParseResult parsed, Argument<string> argument) =>
         OptionText.Read(argument.Name, parsed.GetRequiredValue(argument), SettingText.Name);
 
-    /// <summary>Formats a member's kind, such as "joining for n3 (lost its data)".</summary>
+    /// <summary>
+    /// Formats a member's kind for display, such as "voter". It adds the name of any member that this member replaces,
+    /// and a note if the member may not vote because it lost its data.
+    /// </summary>
     private static string KindOf(MemberReport member) =>
         $"{member.Kind}{(member.Replaces is { } old ? $" for {old}" : "")}{(member.MayVote ? "" : " (lost its data)")}";
 

@@ -62,7 +62,8 @@ internal static class MigrateCommand
             var sourceOptions = from.Read(parsed, to.Timeout(parsed));
             var options = to.Read(parsed, to.Endpoints(parsed), to.Timeout(parsed));
 
-            // Default to the source's credentials, because the target imports its users and then requires them.
+            // If no user is given for the target, use the source's credentials. The target imports the source's users
+            // during the migration, and then requires a login.
             using var target = new KvorumClient(options.User is null
                 ? options with { User = sourceOptions.User, Password = sourceOptions.Password }
                 : options);

@@ -43,8 +43,8 @@ internal static class ExitCode
 internal sealed class UsageException(string message, Exception? inner = null) : Exception(message, inner)
 {
     /// <summary>
-    /// For a malformed transaction, the message without the position and hints that apply only to stdin. The shell
-    /// shows this shorter form.
+    /// A shorter message about a malformed transaction, for the interactive shell to show. It omits the position and
+    /// the hints, which make sense only for a transaction that is read from stdin.
     /// </summary>
     public string? Problem { get; init; }
 }

@@ -6,8 +6,8 @@ namespace Kvorum.Commands.Serve;
 internal static class ServeCommand
 {
     /// <summary>
-    /// A hidden flag that makes a node exit when its stdin closes. 'kvorum up' passes it, so that nodes do not outlive
-    /// it.
+    /// A hidden flag that makes a node exit when its stdin closes. 'kvorum up' passes this flag, so that its nodes stop
+    /// when the 'up' process ends.
     /// </summary>
     public const string ExitWhenStdinCloses = "--exit-when-stdin-closes";
 

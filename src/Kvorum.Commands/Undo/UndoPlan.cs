@@ -4,8 +4,11 @@ using Kvorum.Storage;
 
 namespace Kvorum.Commands.Undo;
 
-/// <summary>The cluster and arguments of an undo. A plan is resumed only by an equal request.</summary>
-/// <param name="To">The --to text, unparsed, because '10m ago' means another time when the command is repeated.</param>
+/// <summary>The cluster and arguments of an undo command. A saved plan is resumed only if all of these match.</summary>
+/// <param name="To">
+/// The unparsed text of --to. A relative time such as '10m ago' would parse to a different value when the command is
+/// repeated.
+/// </param>
 internal sealed record UndoRequest(string Cluster, string Prefix, string To, string Options);
 
 /// <summary>
@@ -18,8 +21,9 @@ internal record struct UndoTally(long Written, long Changed, long LeaseEnded, lo
 }
 
 /// <summary>
-/// A file with an undo's planned changes and its progress. The file keeps the values out of memory, and lets an
-/// interrupted undo resume even after the history has been compacted. docs/formats.md has the layout.
+/// A file that holds the changes that an undo command will make, and its progress. With the values in a file, they need
+/// not be kept in memory, and an interrupted undo can resume even after the history has been compacted. The layout is
+/// in docs/formats.md.
 /// </summary>
 internal sealed class UndoPlan : IDisposable
 {
@@ -65,14 +69,17 @@ internal sealed class UndoPlan : IDisposable
     public string? FilePath { get; }
 
     /// <summary>
-    /// Whether a move (a delete followed by a put) is in progress, so that keys of the next batch may be deleted and
-    /// not yet recreated.
+    /// Whether a move is in progress. A move deletes a key and then puts it again. If this is true, some keys of the
+    /// next batch may have been deleted but not yet recreated.
     /// </summary>
     public bool IsMoving { get; private set; }
 
     private static ReadOnlySpan<byte> Magic => "KVUNDO2\n"u8;
 
-    /// <summary>The magic bytes of release 0.3's format, whose changes have no rank.</summary>
+    /// <summary>
+    /// The magic bytes of the plan format of release 0.3, which does not store a <c>Rank</c> (the sort key) for each
+    /// change.
+    /// </summary>
     private static ReadOnlySpan<byte> FirstMagic => "KVUNDO1\n"u8;
 
     /// <summary>Whether a plan file can be created at this path. Removes a leftover draft.</summary>
@@ -85,7 +92,8 @@ internal sealed class UndoPlan : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // If the draft exists, another run has it open. Return true, so that Draft reports that error.
+            // If the draft file still exists, another undo process has it open. Return true, so that the Draft method
+            // reports that more specific error.
             return File.Exists(DraftOf(path));
         }
     }
@@ -177,8 +185,9 @@ internal sealed class UndoPlan : IDisposable
     public bool MayRecreate(Bytes key) => _recreated.BinarySearch(key.GetHashCode()) >= 0;
 
     /// <summary>
-    /// Returns the next batch of unfinished changes, all with the same rank; empty at the end. A batch exceeds
-    /// <paramref name="bytesMax"/> only if it consists of a single change.
+    /// Returns the next batch of unfinished changes, or an empty list if none remain. All changes in a batch have the
+    /// same <c>Rank</c>, the key by which the plan is sorted. A batch exceeds <paramref name="bytesMax"/> only if it
+    /// consists of a single change.
     /// </summary>
     public List<UndoChange> Next(int countMax, int bytesMax)
     {
@@ -209,7 +218,10 @@ internal sealed class UndoPlan : IDisposable
         WriteHeader();
     }
 
-    /// <summary>Records durably that a move is in progress. Call it before deleting the keys.</summary>
+    /// <summary>
+    /// Records durably that a move is in progress, meaning that keys are being deleted and recreated to restore their
+    /// order. Call it before deleting the keys.
+    /// </summary>
     public void BeginMove()
     {
         IsMoving = true;
@@ -239,7 +251,10 @@ internal sealed class UndoPlan : IDisposable
 
     private static FileStream OpenFile(string path) => new(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None);
 
-    /// <summary>Deletes the draft of a killed run. Throws if a running undo still has it open.</summary>
+    /// <summary>
+    /// Deletes a draft plan that a killed undo process left behind. Throws if a running undo process still has the
+    /// draft open.
+    /// </summary>
     private static void RemoveDraft(string path)
     {
         OwnerOnly.Open(DraftOf(path), FileMode.OpenOrCreate, FileAccess.Write, FileShare.None).Dispose();

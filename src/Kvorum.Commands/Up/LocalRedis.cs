@@ -17,8 +17,9 @@ internal sealed class LocalRedis : IDisposable
     private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// A shell script that runs redis-server until it exits or stdin closes, so that it stops even if 'up' is killed.
-    /// The lock keeps a new server out of the directory while the previous one is still stopping.
+    /// A shell script that runs redis-server and stops it when the script's stdin closes, so that Redis stops even if
+    /// 'kvorum up' is killed. The script holds a file lock, which keeps a new server from using the directory while the
+    /// previous server is still stopping.
     /// </summary>
     private const string Script =
         """
@@ -57,8 +58,8 @@ internal sealed class LocalRedis : IDisposable
     public string ExitDescription => LocalNode.DescribeExit(_process.ExitCode);
 
     /// <summary>
-    /// The command line for restarting the server by hand. It takes the lock too, so that a later 'up' cannot start a
-    /// second server on the same data.
+    /// The command line for restarting the Redis server by hand. The command also locks the Redis directory, so that a
+    /// later 'kvorum up' cannot start a second server on the same data.
     /// </summary>
     public string CommandLine
     {

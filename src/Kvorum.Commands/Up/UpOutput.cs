@@ -96,8 +96,11 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         Console.Error.WriteLine($"Start it again with:{Environment.NewLine}  {redis.CommandLine}");
     }
 
-    /// <summary>Reports a node's exit in a lab, with the 'lab restart' command for it.</summary>
-    /// <param name="other">A running node to send that command to; null if all have exited.</param>
+    /// <summary>
+    /// Reports that a node has exited while the fault-injection lab is enabled, and prints the 'lab restart' command
+    /// that restarts the node.
+    /// </summary>
+    /// <param name="other">A running node to which that command can be sent; null if all nodes have exited.</param>
     public void EndedInLab(LocalNode node, LocalNode? other)
     {
         var how = node.WasRemoved ? "it was removed from the cluster" : node.ExitDescription;
@@ -213,7 +216,10 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         ((string[][])[nodes.Count > 1 ? ["lab", "isolate", nodes[0].Name] : ["lab", "status"], ["lab", "heal"]])
             .Select(words => _hints.Line("", nodes[0], words).TrimStart());
 
-    /// <summary>Returns the command line that adds a node on the next ports, in the same directory.</summary>
+    /// <summary>
+    /// Returns the command line that adds another node, using the ports after those of the last node and the same
+    /// parent directory.
+    /// </summary>
     private string JoinLine(IReadOnlyList<LocalNode> nodes)
     {
         var line = nodes[^1].JoinLine(LocalNode.UrlText(nodes[0].ClientUrl), access, settings.IsLab);
@@ -226,8 +232,8 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         report.Problem is null ? report.State.ToLowerInvariant() : "starting";
 
     /// <summary>
-    /// Returns a node's process id. It is null for a node that was started by hand and whose status, which has the id,
-    /// could not be read.
+    /// Returns a node's process id. For a node that was started by hand, the id comes from the node's status, and is
+    /// null if the status could not be read.
     /// </summary>
     private static int? PidOf(LocalNode node, NodeReport report) =>
         !node.IsForeign ? node.Pid : report.Pid > 0 ? report.Pid : null;

@@ -73,8 +73,8 @@ internal static class UpRun
         {
             if (!cluster.IsSecure)
             {
-                // Publish the endpoints for other commands now. A secure cluster is published only later, because it
-                // refuses clients until its root user exists.
+                // Record the endpoints now, so that other kvorum commands can find the cluster. For a secure cluster
+                // this is done later, because such a cluster refuses clients until its root user exists.
                 Publish();
             }
 

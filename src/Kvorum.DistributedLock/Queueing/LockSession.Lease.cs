@@ -2,8 +2,8 @@ using System.Security.Cryptography;
 
 namespace Kvorum.Client;
 
-/// <content>Manages the lease that the session's locks share, and the fence key that stops delayed transactions from
-/// being applied.</content>
+/// <content>Manages the lease that the session's locks share, and the session's fence key. Transactions are conditional
+/// on the fence key, so rewriting that key stops a delayed transaction from being applied.</content>
 internal sealed partial class LockSession
 {
     /// <summary>
@@ -18,8 +18,9 @@ internal sealed partial class LockSession
     private ITimer? _idle;
 
     /// <summary>
-    /// The condition of every transaction: that the session's own key is unchanged. Rewriting that key after an unknown
-    /// outcome fences off the delayed transaction, which could otherwise delete a reused key or leave an orphaned one.
+    /// The condition that every transaction includes: the session's fence key must be unchanged. When a transaction's
+    /// outcome is unknown, the session rewrites the fence key, so that the transaction fails if it arrives late. A late
+    /// transaction could otherwise delete a lock key that has been reused, or create a key that is never released.
     /// </summary>
     private Condition? _fence;
 
@@ -65,9 +66,10 @@ internal sealed partial class LockSession
     }
 
     /// <summary>
-    /// Deletes the keys of released locks without the session's fence condition. This is used when the fence key cannot
-    /// be written because puts are refused, as under the NOSPACE alarm. Each delete is conditional on its key's create
-    /// revision, so a delayed one is harmless.
+    /// Deletes the keys of released locks without the usual condition on the session's fence key, which stops delayed
+    /// transactions from being applied. This is needed when the fence key cannot be written because the cluster refuses
+    /// puts, as under the NOSPACE alarm. Each delete is instead conditional on its key's create revision, so a delete
+    /// that arrives late does no harm.
     /// </summary>
     private async Task ReleaseWithoutFenceAsync()
     {

@@ -6,7 +6,7 @@ namespace Kvorum.Harness.Report;
 /// </summary>
 internal interface IFaultDriver
 {
-    /// <summary>The driver's name in the report, such as "the nodes' own lab".</summary>
+    /// <summary>A description of how this driver injects faults, for the report.</summary>
     string Description { get; }
 
     /// <summary>Partitions the network. No message passes between the groups once the task completes.</summary>

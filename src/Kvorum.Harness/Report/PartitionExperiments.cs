@@ -11,7 +11,8 @@ internal static class PartitionExperiments
     private static readonly TimeSpan HurryInterval = TimeSpan.FromMilliseconds(25);
 
     /// <summary>
-    /// The number of uncommitted entries to wait for: more than can have been in flight when the partition began.
+    /// The number of uncommitted entries that the experiment waits for. It exceeds the number of entries that could
+    /// already have been in flight when the partition began.
     /// </summary>
     private const int UncommittedMin = 4;
 
@@ -136,8 +137,8 @@ internal static class PartitionExperiments
             node => trial.Cluster.ReadAsync(node, LostKey(trial), isLocal: true, trial.Cancel))).ConfigureAwait(false);
         var left = lists[0] ?? [];
 
-        // Count the discarded entries. Unacknowledged entries that were in flight when the partition began may have
-        // reached a majority and survived, so subtract those.
+        // Count the uncommitted entries that were discarded. Entries that were in flight when the partition began may
+        // have reached a majority and survived without being acknowledged, so subtract those entries.
         var gone = uncommitted - (left.Count - acknowledged.Length);
         trial.Expect(
             "After the partition heals, no node has these entries.",
@@ -155,7 +156,8 @@ internal static class PartitionExperiments
     }
 
     /// <summary>
-    /// Checks that only the majority accepts writes. Stops the minority's clients, and leaves the others running.
+    /// Checks that only the majority side of the partition accepts writes. It stops the clients that write to the
+    /// minority, and leaves those of the majority running.
     /// </summary>
     private static async Task WriteOnBothSidesAsync(
         Trial trial, TestWriter writer, string[] minority, string[] majority, TimeSpan splitAt)
@@ -175,6 +177,7 @@ internal static class PartitionExperiments
     private static string[] Side(Trial trial, string node, int count) =>
         [.. trial.Nodes.Where(other => other != node).Take(count - 1).Append(node).Order(StringComparer.Ordinal)];
 
-    /// <summary>A write to a leader that is being cut off.</summary>
+    /// <summary>A write that is sent to the leader around the time when the leader is isolated.</summary>
+    /// <param name="IsCutOff">Whether the leader was already isolated when the write was sent.</param>
     private sealed record IsolatedLeaderWrite(string Item, bool IsCutOff, Task<WriteResponse> Answer);
 }

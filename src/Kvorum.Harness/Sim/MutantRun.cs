@@ -7,7 +7,10 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>Searches for a failing seed for each seeded bug in turn. Requires a build with -p:Mutants=true.</summary>
+/// <summary>
+/// For each deliberately injected bug (mutant) in turn, searches for a random seed with which the simulation fails.
+/// Requires a build with -p:Mutants=true.
+/// </summary>
 /// <param name="seed">The first seed of each search.</param>
 /// <param name="seedsMax">The maximum number of seeds per bug; null for each bug's own limit.</param>
 /// <param name="timeMax">The time limit per bug; null for none.</param>
@@ -62,7 +65,8 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
     }
 
     /// <summary>
-    /// Throws if the seed also fails without the seeded bug, because it has then found a different bug.
+    /// Throws if the simulation with the same random seed also fails without the deliberately injected bug. The failure
+    /// then comes from a different bug.
     /// </summary>
     private static void EnsurePassesWithoutMutant(MutantVerdict verdict)
     {

@@ -10,7 +10,9 @@ internal sealed class SweepRun(SweepOptions options, Func<ulong, SimPlan> plan, 
 {
     public Action<ulong, SimResult>? OnSeed { get; init; }
 
-    /// <summary>The function that runs one plan. It is replaced to write a trace file.</summary>
+    /// <summary>
+    /// The function that runs one simulation plan. A caller can replace it, for example to write a trace file.
+    /// </summary>
     public Func<SimPlan, SimResult> Run { get; init; } = static wanted => Simulation.Run(wanted);
 
     /// <returns>The totals, even after an early stop, and the elapsed time.</returns>

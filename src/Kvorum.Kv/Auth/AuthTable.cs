@@ -19,7 +19,10 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     /// <summary>The current state. Thread-safe.</summary>
     public AuthState State => _state;
 
-    /// <summary>Replaces the state in one step, so that no reader sees an unprotected store in between.</summary>
+    /// <summary>
+    /// Replaces the whole auth state atomically, so that no reader sees an intermediate state in which authentication
+    /// is off.
+    /// </summary>
     public void Load(AuthState state)
     {
         _byExpiry.Clear();
@@ -34,8 +37,8 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     }
 
     /// <summary>
-    /// Replaces the users, roles and settings by those of the given state, which has no tokens. The member secret is
-    /// kept.
+    /// Replaces the users, roles and settings with those of the given state, which must have no tokens. The secret that
+    /// cluster members use to authenticate each other is kept.
     /// </summary>
     public void Replace(AuthState state)
     {
@@ -49,7 +52,10 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         Load(state);
     }
 
-    /// <summary>The auth revision at which a user was created; 0 if that was before the state was loaded.</summary>
+    /// <summary>
+    /// Returns the auth revision at which the user was created, or 0 if the user already existed when this table's
+    /// state was loaded.
+    /// </summary>
     public ulong CreatedAt(string name) => _createdAt.GetValueOrDefault(name);
 
     public CommandStatus Enable() => Publish(_state.With(isEnabled: true));
@@ -101,8 +107,8 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     }
 
     /// <summary>
-    /// Drops expired tokens. If the table is still full, it also drops the earliest-expiring token of the user who has
-    /// the most.
+    /// Removes expired tokens. If the table is still full, finds the user with the most tokens and removes that user's
+    /// token that expires first.
     /// </summary>
     public void EvictTokens(long now)
     {

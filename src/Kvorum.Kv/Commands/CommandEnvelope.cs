@@ -30,7 +30,7 @@ internal readonly record struct CommandEnvelope(
 
         if (User.IsEmpty)
         {
-            // These commands need no user, because no client can propose them.
+            // Allow the following commands without a user, because only nodes can propose them, not clients.
             return Kind is CommandKind.LeaseExpire or CommandKind.LeaseCheckpoint or CommandKind.ExpireSessions
                 or CommandKind.SetClusterVersion ? CommandStatus.Ok : CommandStatus.UserEmpty;
         }
@@ -42,9 +42,10 @@ internal readonly record struct CommandEnvelope(
     }
 
     /// <summary>
-    /// Hashes the command and its user, to detect a sequence number that is reused for another command or by another
-    /// user. An attacker could construct collisions of the fast <see cref="StateHash"/> to read another user's result,
-    /// so SHA-256 is used for any user's command that can return stored data.
+    /// Hashes the command and its user. The hash reveals when a session's sequence number is reused for a different
+    /// command or by a different user. <see cref="StateHash"/> is fast, but an attacker could construct a collision for
+    /// it and so read another user's recorded result. SHA-256 is therefore used if the command has a user and can
+    /// return stored data.
     /// </summary>
     public ulong Fingerprint(ReadOnlySpan<byte> body)
     {

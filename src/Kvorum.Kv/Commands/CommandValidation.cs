@@ -61,7 +61,8 @@ public static class CommandValidation
     }
 
     /// <summary>
-    /// Whether a transaction puts a key twice, or into a range that it deletes (etcd v3 API, TxnRequest).
+    /// Whether a transaction puts the same key twice, or puts a key in a range that it also deletes (etcd v3 API,
+    /// TxnRequest).
     /// </summary>
     public static bool HasDuplicateKey(Txn txn) => TxnKeys.HasDuplicate(txn);
 
@@ -197,7 +198,7 @@ public static class CommandValidation
         {
             { Txn: { } nested } => CheckTxn(nested, nestedOperationsMax, depth + 1, ref left, limits),
             { Range: { } range } => CheckQuery(range),
-            _ => CheckBody(operation.Command!, limits), // One part is set, and it is not a range.
+            _ => CheckBody(operation.Command!, limits), // Not a txn or a range, so Command is set.
         };
     }
 

@@ -12,9 +12,9 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     public long Lease { get; init; }
 
     /// <summary>
-    /// Attaches the key to a new lease with this TTL; 0 for none. The lease is revoked early if the key is detached. It
-    /// cannot be combined with <see cref="Lease"/> or <see cref="KeepsLease"/>, and needs
-    /// <see cref="ClusterVersion.Unattended"/>.
+    /// If not 0, the put creates a lease with this TTL and attaches the key to it. That lease is revoked early if the
+    /// key is detached from it. A TTL cannot be combined with <see cref="Lease"/> or <see cref="KeepsLease"/>, and
+    /// needs the cluster version <see cref="ClusterVersion.Unattended"/>.
     /// </summary>
     public long TtlSeconds { get; init; }
 
@@ -40,7 +40,9 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     internal override int BodySize =>
         (Lease != 0 ? 8 : 0) + (TtlSeconds != 0 ? 8 : 0) + 2 + 4 + Key.Length + Value.Length;
 
-    /// <summary>Whether a command is a put with a time to live, or has one in any branch.</summary>
+    /// <summary>
+    /// Whether a command is a put with a TTL, or is a transaction that contains such a put in any branch.
+    /// </summary>
     public static bool HasTtl(Command? command) => command is Put { TtlSeconds: not 0 }
         || (command is Txn txn && txn.Any(static operation => HasTtl(operation.Command)));
 
@@ -121,8 +123,8 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     }
 
     /// <summary>
-    /// Reads a number if its flag is set. An explicit 0 is malformed, because it would be a second encoding of the same
-    /// command.
+    /// Reads an optional number, which is present only if its flag is set. An encoded 0 is rejected as malformed: 0 is
+    /// expressed by clearing the flag, and each command must have only one encoding.
     /// </summary>
     private static long ReadNumber(ref ByteReader input, CommandFlags flag)
     {

@@ -7,8 +7,8 @@ namespace Kvorum.Kv;
 /// it to find missed events.
 /// </summary>
 /// <remarks>
-/// Positions are never reused, so views can read the queue while the writer adds and removes rows. An open view keeps
-/// every row in memory that was in the queue when it was opened.
+/// Positions in the queue are never reused, so read views can use the queue while the writer adds and removes rows.
+/// While a view is open, every row that was in the queue when the view was opened stays in memory.
 /// </remarks>
 internal sealed class ChangeQueue(Arena arena)
 {
@@ -29,7 +29,10 @@ internal sealed class ChangeQueue(Arena arena)
     public long BytesHeld =>
         (((End + EntriesPerBlock - 1) / EntriesPerBlock) - (Start / EntriesPerBlock)) * EntriesPerBlock * EntryBytes;
 
-    /// <summary>The row at a position before <see cref="End"/>; 0 if its block was removed meanwhile.</summary>
+    /// <summary>
+    /// Returns the row at a position, which must be less than <see cref="End"/>. Returns 0 if the writer has already
+    /// removed the block that held that position.
+    /// </summary>
     public ulong this[long position] =>
         BlockOf(position) is { } block ? Volatile.Read(ref block[position % EntriesPerBlock]) : 0;
 
@@ -84,7 +87,7 @@ internal sealed class ChangeQueue(Arena arena)
         return low;
     }
 
-    /// <summary>Updates the address of a queued row that was moved.</summary>
+    /// <summary>Updates the queue's entry for a row that has been moved to another address in the arena.</summary>
     public void Move(in RowHead head, ulong from, ulong to)
     {
         var position = Find(new Revision(head.Main, head.Sub));
@@ -94,7 +97,8 @@ internal sealed class ChangeQueue(Arena arena)
 
     /// <summary>Sorts the queue by revision, after a snapshot's rows were loaded in key order.</summary>
     /// <param name="compacted">
-    /// Rows before this revision are dequeued, unless they are tombstones or supersede older rows.
+    /// The compacted revision. Rows that are older are removed from the queue, unless they are tombstones or replace an
+    /// older row of their key.
     /// </param>
     public void Order(long compacted)
     {
@@ -145,8 +149,6 @@ internal sealed class ChangeQueue(Arena arena)
         return index >= 0 ? blocks.Items[index] : null;
     }
 
-    /// <param name="First">
-    /// The block number of the first item. Items outside the queue's current extent are null.
-    /// </param>
+    /// <param name="First">The block number of <c>Items[0]</c>. Blocks that hold no part of the queue are null.</param>
     private sealed record Blocks(long First, ulong[]?[] Items);
 }

@@ -4,9 +4,9 @@ using System.Numerics;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// A chained, non-cryptographic 64-bit hash. It detects diverged replicas, and different commands under one sequence
-/// number. It is stored in snapshots, so it must be equal on every machine and in every release (docs/formats.md,
-/// "State hash").
+/// A chained, non-cryptographic 64-bit hash. It is used to detect replicas whose states have diverged, and to detect a
+/// session that sends two different commands with the same sequence number. The hash is stored in snapshots, so every
+/// machine and every release must compute the same value (docs/formats.md, "State hash").
 /// </summary>
 /// <remarks>
 /// Each 16 bytes are folded by one 64 × 64 → 128 bit multiplication. Long inputs use two independent chains, to hide
@@ -15,7 +15,7 @@ namespace Kvorum.Kv;
 internal struct StateHash(ulong value)
 {
     private const ulong First = 0x9E37_79B9_7F4A_7C15;  // 2^64 divided by the golden ratio.
-    private const ulong Second = 0xC2B2_AE3D_27D4_EB4F; // All three are odd, with about half of their bits set.
+    private const ulong Second = 0xC2B2_AE3D_27D4_EB4F; // All three constants are odd, with about half their bits set.
     private const ulong Third = 0x8CB9_2BA7_2F3D_8DD7;
 
     private ulong _value = value;
@@ -72,7 +72,8 @@ internal struct StateHash(ulong value)
     private static ulong Word(ReadOnlySpan<byte> bytes) => BinaryPrimitives.ReadUInt64LittleEndian(bytes);
 
     /// <remarks>
-    /// The rotated previous state is added to the product, so that a zero factor cannot erase the earlier input.
+    /// The product is zero if either factor is zero, which would erase all earlier input from the hash. To prevent
+    /// that, the previous hash state is rotated and added to the product.
     /// </remarks>
     private static ulong Mix(ulong chain, ulong left, ulong right)
     {

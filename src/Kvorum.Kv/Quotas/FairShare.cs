@@ -4,9 +4,10 @@ namespace Kvorum.Kv;
 public static class FairShare
 {
     /// <summary>
-    /// Whether a caller may use more of the resource. Up to the limit, every caller may. Beyond it there is a reserve
-    /// of one sixteenth of the limit. A user is admitted to it only while holding less than the reserve has left, so
-    /// the heaviest user is refused first. Root may exceed the limit by an eighth.
+    /// Whether a caller may use more of the resource. Every caller may until the total usage exceeds the limit. After
+    /// that, a reserve of one sixteenth of the limit is available. A user may draw on the reserve only while that
+    /// user's own usage is less than the unused part of the reserve, so the heaviest user is refused first. Root may
+    /// continue until the total exceeds the limit by an eighth.
     /// </summary>
     /// <param name="held">The amount that the caller holds; null for an anonymous caller.</param>
     public static bool Admits(long used, long limit, long? held, bool isRoot) =>

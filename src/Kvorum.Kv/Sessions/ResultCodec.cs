@@ -1,7 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Encodes and decodes response details for the session table and its snapshot (docs/formats.md, "Recorded responses").
+/// Encodes and decodes the <c>Detail</c> of command results, which the session table and its snapshot keep in order to
+/// answer retries (docs/formats.md, "Recorded responses").
 /// </summary>
 internal static class ResultCodec
 {
@@ -13,16 +14,17 @@ internal static class ResultCodec
     private const byte NothingTag = 6;
 
     /// <summary>
-    /// A part's minimum encoded size. The decoder uses it to reject an impossible count before allocating.
+    /// The minimum encoded size of one element of a result. The decoder uses it to reject an element count that cannot
+    /// fit in the input, before allocating an array.
     /// </summary>
     private const int PartBytesMin = 1;
 
     private const int KeyValueBytesMin = 2 + 4 + (4 * 8);
 
     /// <summary>
-    /// Encodes a result's detail. Returns null if there is none, or if it exceeds
-    /// <see cref="KvLimits.RecordedDetailBytesMax"/>. An oversized transaction result is instead reduced to its success
-    /// flag.
+    /// Encodes the <c>Detail</c> of a command result. Returns null if there is no detail, or if its size exceeds
+    /// <see cref="KvLimits.RecordedDetailBytesMax"/>. As an exception, a transaction result that is too large is
+    /// encoded with only its success flag.
     /// </summary>
     public static byte[]? Encode(object? detail, out bool isDropped)
     {
@@ -175,7 +177,10 @@ internal static class ResultCodec
         output.Bytes(row.Value);
     }
 
-    /// <summary>Decodes one part of a detail. Returns null for malformed bytes or <see cref="NothingTag"/>.</summary>
+    /// <summary>
+    /// Decodes one tagged value of a command result's <c>Detail</c>. Returns null if the bytes are malformed or the tag
+    /// is <see cref="NothingTag"/>.
+    /// </summary>
     private static object? Read(ref ByteReader input, int depth)
     {
         if (depth > 2 * (Txn.DepthMax + 1))

@@ -18,15 +18,17 @@ internal static class SnapshotFormat
     public const ushort VersionWithSecondsLeft = 4;
 
     /// <summary>
-    /// The first format version that stores the cluster version. A cluster at cluster version 1 still writes the
-    /// previous format.
+    /// The first snapshot format that stores the cluster version. While the cluster version is 1, nodes still write the
+    /// previous snapshot format.
     /// </summary>
     public const ushort VersionWithClusterVersion = 5;
 
     /// <summary>The first version with users and roles.</summary>
     public const ushort VersionWithAuth = 6;
 
-    /// <summary>The first version with a migration, and with values above 1.5 MiB.</summary>
+    /// <summary>
+    /// The first format version that can store the state of a migration from etcd, and values larger than 1.5 MiB.
+    /// </summary>
     public const ushort VersionWithMigration = 7;
 
     /// <summary>The first version with quotas, and with the owners of sessions and leases.</summary>

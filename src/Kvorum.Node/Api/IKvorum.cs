@@ -18,38 +18,44 @@ public interface IKvorum
     /// <summary>A consistent snapshot of this node's status, at most one tick old.</summary>
     NodeStatus Status { get; }
 
-    /// <summary>The revision that this node has applied. <see cref="Status"/> may be a tick behind it.</summary>
+    /// <summary>
+    /// The revision that this node has applied. The revision in <see cref="Status"/> may lag behind this value by one
+    /// Raft tick.
+    /// </summary>
     long Revision { get; }
 
     /// <summary>
-    /// The users, roles and tokens that this node has applied. If you read this property after a query, it is at least
-    /// as new as the query's rows.
+    /// The users, roles and tokens that this node has applied. If you read this property after running a query, the
+    /// auth state is at least as recent as the data that the query returned.
     /// </summary>
     AuthState Auth => AuthState.Empty;
 
     /// <summary>
-    /// Whether <see cref="Auth"/> can be trusted. It is false after a start while the log holds unapplied entries that
-    /// restrict access, and while a new or lagging node catches up with its first leader. In both cases it becomes true
-    /// only when there is a leader. Read this property before <see cref="Auth"/>.
+    /// Whether <see cref="Auth"/> is recent enough to be trusted. It is false in two cases: after a start, while the
+    /// log holds unapplied entries that restrict access; and while a new or lagging node catches up with the first
+    /// leader that contacts it. In both cases it can become true only once there is a leader. Read this property before
+    /// reading <see cref="Auth"/>.
     /// </summary>
     bool IsAuthKnown => true;
 
     /// <summary>
-    /// Whether the log is empty and no leader has made contact: the cluster is new, or this node has lost its data.
-    /// Read it before <see cref="IsAuthKnown"/>.
+    /// Whether the log is empty and no leader has contacted this node. Either the cluster is new, or this node has lost
+    /// its data. A caller that also needs <see cref="IsAuthKnown"/> must read this property first.
     /// </summary>
     bool IsBlank => false;
 
     /// <summary>
-    /// Whether the node has restarted and may still be behind a state that it served before. While this is true, local
-    /// reads wait and <c>CaptureAsync</c> waits or fails. Catching up needs no leader if the node was shut down cleanly
-    /// or had lost its quorum. Views, hashes and watchers do not wait, so perform a read before using them.
+    /// Whether the node has restarted and its state may still be older than a state that it served before the restart.
+    /// While this is true, local reads wait, and <c>CaptureAsync</c> waits or fails. The node can catch up without a
+    /// leader if it was shut down cleanly or had lost its quorum. Views, hashes and watchers do not wait for it to
+    /// catch up, so perform a read before using them.
     /// </summary>
     bool IsOutdated => false;
 
     /// <summary>
-    /// <see cref="Auth"/> plus the changes that were in the log but unapplied at startup, committed or not; null if
-    /// they cannot be determined. Use it to authorize status requests, but never reads of keys.
+    /// The auth state that results from <see cref="Auth"/> and the changes that were in the log but not yet applied at
+    /// startup, whether committed or not. Null if it cannot be determined. Use it to authorize status requests, but
+    /// never to authorize reads of keys.
     /// </summary>
     AuthState? LoggedAuth => Auth;
 
@@ -72,7 +78,9 @@ public interface IKvorum
     Task<IReadOnlyList<long>> LeasesOfAsync(string user, int limit, TimeSpan timeout, CancellationToken cancel) =>
         Task.FromResult<IReadOnlyList<long>>([]);
 
-    /// <summary>Whether a user may read every key of every lease that this node has applied.</summary>
+    /// <summary>
+    /// Whether a user may read all keys that are attached to any lease, according to this node's applied state.
+    /// </summary>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) => Task.FromResult(user.IsRoot);
 
@@ -312,16 +320,20 @@ public sealed record NodeStatus
     /// <summary>Whether this node drops the oldest history when its space runs out.</summary>
     public bool TrimsHistory { get; init; }
 
-    /// <summary>The quota above which this node raises an alarm; <see cref="long.MaxValue"/> for no limit.</summary>
+    /// <summary>
+    /// The storage quota in bytes, above which this node raises an alarm; <see cref="long.MaxValue"/> for no limit.
+    /// </summary>
     public long EngineBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>
-    /// The bytes of memory that would be available for client connections and requests if this node dropped all history
-    /// that no retention setting protects.
+    /// The bytes of memory that would be available for client connections and requests if this node discarded all old
+    /// revisions that the retention settings do not require it to keep.
     /// </summary>
     public long SpareMemoryBytes { get; init; }
 
-    /// <summary>The part of <see cref="SpareMemoryBytes"/> that history does not occupy now.</summary>
+    /// <summary>
+    /// The part of <see cref="SpareMemoryBytes"/> that is free at present, rather than occupied by old revisions.
+    /// </summary>
     internal long FreeMemoryBytes { get; init; }
 
     /// <summary>The active alarms of all nodes.</summary>
@@ -338,23 +350,31 @@ public sealed record NodeStatus
     /// </summary>
     public Impairment Impairment { get; init; }
 
-    /// <summary>How long the node has been impaired, for any reason; zero when it is not.</summary>
+    /// <summary>
+    /// How long this node has been unable to keep up with the cluster, whatever the <c>Impairment</c>; zero if it is
+    /// keeping up.
+    /// </summary>
     public TimeSpan ImpairmentAge { get; init; }
 
     /// <summary>
-    /// Whether this node sends clients to other members because it is impaired and they can serve them better. It then
-    /// refuses writes and linearizable reads with <see cref="NodeImpairedException"/>, and its server cancels watches.
-    /// Never true in a cluster of one.
+    /// Whether this node turns clients away because it cannot keep up and other members can serve them better. The node
+    /// then refuses writes and linearizable reads with <see cref="NodeImpairedException"/>, and its server cancels
+    /// watches. Never true in a single-node cluster.
     /// </summary>
     public bool IsRefusing { get; init; }
 
     /// <summary>How long the log sync in progress has taken; zero when there is none.</summary>
     public TimeSpan SyncAge { get; init; }
 
-    /// <summary>How long the oldest committed entry in this node's log has waited to be applied.</summary>
+    /// <summary>
+    /// How long the oldest committed but unapplied entry in this node's log has been waiting to be applied.
+    /// </summary>
     public TimeSpan ApplyAge { get; init; }
 
-    /// <summary>How long ago the leader reported a commit index that this node has still not applied.</summary>
+    /// <summary>
+    /// The time since the leader reported a commit index that this node has still not applied. It measures how far this
+    /// node lags behind.
+    /// </summary>
     public TimeSpan BehindAge { get; init; }
 
     public required int SessionCount { get; init; }
@@ -387,7 +407,8 @@ public sealed record NodeStatus
     public string? NoVoteReason { get; init; }
 
     /// <summary>
-    /// The initial voters that this new node has not contacted yet. It votes once it has contacted them all.
+    /// The initial voters that this new node has not contacted yet. The node does not vote until it has contacted all
+    /// of them.
     /// </summary>
     public IReadOnlyList<ulong> AwaitedVoters { get; init; } = [];
 
@@ -399,12 +420,15 @@ public sealed record NodeStatus
     /// <summary>The voters are changing: decisions need a majority of the old and of the new ones.</summary>
     public bool IsJoint { get; init; }
 
-    /// <summary>Whether the membership is joint, or is not known to this node to be committed.</summary>
+    /// <summary>
+    /// Whether a membership change may be in progress: the configuration is joint, or this node does not know yet that
+    /// it is committed.
+    /// </summary>
     internal bool IsChanging { get; init; }
 
     /// <summary>
-    /// The corruption or loss found in the data directory at startup, for which this node gave up its vote; null if
-    /// there was none. It contains file names, so show it only to operators.
+    /// Describes the corruption or data loss that was found in the data directory at startup, and that made this node
+    /// stop voting; null if there was none. It contains file names, so show it only to operators.
     /// </summary>
     public string? Damage { get; init; }
 
@@ -455,13 +479,19 @@ public readonly record struct MemberStatus(
     /// <summary>The member's name and URLs; null for an initial member that has not published them yet.</summary>
     public MemberAddress? Address { get; init; }
 
-    /// <summary>The member votes only until the current joint change is committed.</summary>
+    /// <summary>
+    /// Whether the member is an outgoing voter: it votes only until the joint configuration change in progress is
+    /// committed.
+    /// </summary>
     public bool IsLeaving { get; init; }
 
     /// <summary>A learner that will be promoted automatically once it has caught up.</summary>
     public bool IsJoining { get; init; }
 
-    /// <summary>For a learner, the voter that is removed when it is promoted; otherwise null.</summary>
+    /// <summary>
+    /// If this member is a learner that replaces a voter, the id of that voter, which is removed when the learner is
+    /// promoted; otherwise null.
+    /// </summary>
     public ulong? Replaces { get; init; }
 
     /// <summary>

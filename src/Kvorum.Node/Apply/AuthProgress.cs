@@ -4,13 +4,17 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Tracks whether enough of the log is applied to trust this node's users and roles. A restarted node begins at a
-/// snapshot that may predate a revocation, or the enabling of authentication. A new or lagging node applies old keys
-/// before it applies the later entries that restrict access to them.
+/// Tracks whether this node has applied enough of the log for its users and roles to be trusted. They can be out of
+/// date in two cases. A restarted node begins from a snapshot, which may be older than the revocation of a permission
+/// or the enabling of authentication. A new or lagging node applies the entries that write keys before the later
+/// entries that restrict access to those keys.
 /// </summary>
 internal sealed class AuthProgress(KvMachine machine)
 {
-    /// <summary>The catch-up target while this node is behind by an unknown number of entries.</summary>
+    /// <summary>
+    /// A value for <c>_target</c> that can never be reached. It is used while this node is behind by an unknown number
+    /// of entries.
+    /// </summary>
     private static readonly EntryId Unreachable = new(new Term(ulong.MaxValue), new LogIndex(ulong.MaxValue));
 
     private readonly Lock _lock = new();
@@ -23,12 +27,15 @@ internal sealed class AuthProgress(KvMachine machine)
     private EntryId? _awaited;
 
     /// <summary>
-    /// The catch-up target: the term and commit index of the first leader since startup, if this node was behind it.
+    /// The log position to which this node must catch up: the term and commit index of the first leader that it heard
+    /// from after starting. It is set only if this node was behind that leader.
     /// </summary>
     private EntryId? _target;
     private bool _hasMetLeader;
 
-    /// <summary>Whether the applied users and roles can be trusted. Thread-safe.</summary>
+    /// <summary>
+    /// Whether the users and roles that this node has applied are recent enough to use for access checks. Thread-safe.
+    /// </summary>
     public bool IsKnown => _isKnown;
 
     /// <inheritdoc cref="IKvorum.IsBlank"/>
@@ -47,8 +54,8 @@ internal sealed class AuthProgress(KvMachine machine)
     }
 
     /// <summary>
-    /// Whether the last entry that may restrict access was applied or overwritten. Once an entry of a later term is
-    /// applied, one of the two must have happened.
+    /// Whether the last log entry that may restrict access (<c>_awaited</c>) has been either applied or overwritten by
+    /// a new leader. Once an entry of a later term has been applied, one of these two things must have happened.
     /// </summary>
     private bool IsReplayed =>
         _awaited is not { } awaited || _applied.Index >= awaited.Index || _applied.Term > awaited.Term;
@@ -77,8 +84,8 @@ internal sealed class AuthProgress(KvMachine machine)
             }
         }
 
-        // Compute the permissions after the unapplied changes. That is impossible if one is an import, whose effect
-        // depends on the state of its migration.
+        // Compute what the permissions will be once the logged but unapplied changes are applied. This is impossible if
+        // one of the changes is an ImportAuth, because its effect depends on the state of the migration.
         _logged = isProtected && !changes.Exists(change => change is ImportAuth) ? machine.PreviewAuth(changes) : null;
         lock (_lock)
         {
@@ -90,8 +97,8 @@ internal sealed class AuthProgress(KvMachine machine)
     }
 
     /// <summary>
-    /// Inspects a corrupt log. The missing entries may hold any change, so any sign of authentication makes the
-    /// permissions unknown.
+    /// Inspects a corrupt log. Its missing entries could contain any auth change. The permissions are therefore treated
+    /// as unknown if the state or the remaining entries show any sign that authentication is in use.
     /// </summary>
     public void Inspect(BrokenLog log, bool isIncomplete)
     {
@@ -107,8 +114,8 @@ internal sealed class AuthProgress(KvMachine machine)
     }
 
     /// <summary>
-    /// Determines from the first leader's messages how far this node must catch up. Call it on the replica's thread,
-    /// before Raft handles the message.
+    /// Determines how far this node must catch up, from the messages of the first leader that contacts it. Call it on
+    /// the replica's thread, before Raft handles the message.
     /// </summary>
     public void OnReceived(Message message, RaftNode raft)
     {
@@ -166,9 +173,9 @@ internal sealed class AuthProgress(KvMachine machine)
         entry.Kind is EntryKind.Command && CommandCodec.TryDecode(entry.Payload, out var command) ? command : null;
 
     /// <summary>
-    /// Recomputes <see cref="IsKnown"/>. The node must have applied both the target's index and an entry of the
-    /// target's term, because a new leader's commit index is too low until it commits an entry of its own term (paper
-    /// §8).
+    /// Recomputes <see cref="IsKnown"/>. The node must have applied the log up to the index of <c>_target</c>, and must
+    /// also have applied an entry of that term or a later one. The index alone is not enough, because a new leader's
+    /// commit index may be too low until it commits an entry of its own term (paper §8).
     /// </summary>
     private void Update(EntryId applied)
     {

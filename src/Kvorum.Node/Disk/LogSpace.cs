@@ -14,7 +14,7 @@ internal sealed class LogSpace(long reserveBytes)
     private volatile bool _isBlocked;
     private volatile bool _hasRefused;
 
-    /// <summary>The most that is kept in reserve, in bytes.</summary>
+    /// <summary>The upper limit of the log space that is reserved for mandatory records, in bytes.</summary>
     public const long ReserveBytesMax = 1024 * 1024;
 
     /// <summary>Whether the last attempt to allocate a segment, or to write the log, found the disk full.</summary>

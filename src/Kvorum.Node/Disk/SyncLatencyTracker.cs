@@ -7,7 +7,8 @@ namespace Kvorum.Node;
 internal sealed class SyncLatencyTracker(TimeProvider time)
 {
     /// <summary>
-    /// The number of syncs in the median, which is zero until more than half of them have been measured.
+    /// The number of recent syncs from which the median is computed. The median is reported as zero until more than
+    /// half this many syncs have been measured.
     /// </summary>
     public const int SamplesMax = 9;
 
@@ -29,8 +30,8 @@ internal sealed class SyncLatencyTracker(TimeProvider time)
     }
 
     /// <summary>
-    /// The current sync latency in microseconds: the lower of the median and the last sample, but at least the age of
-    /// the sync in progress.
+    /// An estimate of the current sync latency in microseconds. It is the lower of the recent median and the latest
+    /// sample. If the sync in progress has already taken longer than that, its elapsed time is returned instead.
     /// </summary>
     public long Microseconds
     {

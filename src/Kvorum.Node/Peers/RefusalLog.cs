@@ -9,7 +9,8 @@ namespace Kvorum.Node;
 internal sealed class RefusalLog(TimeProvider time, NodeNames names, ILogger logger)
 {
     /// <summary>
-    /// The most pairs of peer and reason that are tracked separately. Further ones share a single entry.
+    /// The maximum number of (peer, reason) pairs that are rate-limited separately. All further pairs share one rate
+    /// limit.
     /// </summary>
     public const int KnownMax = 64;
 

@@ -7,21 +7,26 @@ public interface IExecutor
     /// <param name="name">For thread names and traces.</param>
     /// <param name="turn">Does all pending work and returns. It may block on I/O, and must not throw.</param>
     /// <param name="every">
-    /// The interval at which the worker also wakes automatically, or null for none. It may be up to three times as long
-    /// while the worker is idle.
+    /// The interval at which the worker also wakes automatically, or null for none. While the worker is idle, the
+    /// actual interval may be up to three times as long.
     /// </param>
     IWorker Attach(string name, Action turn, TimeSpan? every = null);
 
-    /// <summary>Queues callers' continuations, to run on any thread and in any order.</summary>
+    /// <summary>
+    /// Queues a work item that runs the continuations of the node's callers. Work items may run on any thread and in
+    /// any order.
+    /// </summary>
     void Queue(IThreadPoolWorkItem work);
 }
 
-/// <summary>Runs one component's work serially. Each call of its work function is a turn.</summary>
+/// <summary>
+/// Runs one component's work function, one call at a time. The code refers to each such call as a "turn".
+/// </summary>
 public interface IWorker
 {
     /// <summary>
-    /// Ensures that the worker's function runs (a turn) after this call. Several calls before the turn starts cause
-    /// only one turn. Thread-safe.
+    /// Ensures that the work function is called at least once after this call. Several wake-ups before the work
+    /// function starts result in only one call. Thread-safe.
     /// </summary>
     void Wake();
 
@@ -32,19 +37,27 @@ public interface IWorker
     void Wake(Handoff handoff) => Wake();
 
     /// <summary>
-    /// Stops the worker, and waits for a running call of its function to return, unless called from that function.
+    /// Stops the worker. If its work function is running, waits for it to return, unless the work function itself is
+    /// the caller.
     /// </summary>
     void Stop();
 }
 
-/// <summary>The thread on which a woken worker may run instead of its own, which saves a context switch.</summary>
+/// <summary>
+/// Selects another thread on which a woken worker may run. Running there instead of on the worker's dedicated thread
+/// saves a context switch.
+/// </summary>
 public enum Handoff
 {
-    /// <summary>On the calling thread after its current work, if that thread has a <see cref="ThreadLoan"/>.</summary>
+    /// <summary>
+    /// Run on the calling thread once it has finished its current work, if that thread has offered to run workers
+    /// through a <see cref="ThreadLoan"/>.
+    /// </summary>
     AfterTurn,
 
     /// <summary>
-    /// On the thread pool, behind the callers that are queued there, so that one run of the worker serves them all.
+    /// Run on the thread pool, after the callers that are already queued there. One run of the worker can then handle
+    /// the requests of all those callers.
     /// </summary>
     AfterCallers,
 }

@@ -8,14 +8,15 @@ namespace Kvorum.Node;
 public interface ITransport
 {
     /// <summary>
-    /// Whether <see cref="PeerHello.Versions"/> reaches the peer. Without it every peer looks like an old build, so the
-    /// cluster stays at version 1.
+    /// Whether the transport delivers <see cref="PeerHello.Versions"/> to the peer. If it does not, every peer appears
+    /// to run an old build, so the cluster stays at cluster version 1.
     /// </summary>
     bool CarriesVersions => false;
 
     /// <summary>
-    /// Whether <see cref="PeerGate.Connected"/> is called for every connection. A follower then holds writes,
-    /// membership changes and transfers until it is connected to the leader, instead of sending them to be dropped.
+    /// Whether the transport calls <see cref="PeerGate.Connected"/> for every connection. If so, a follower holds back
+    /// writes, membership changes and leadership transfers until it is connected to the leader. Otherwise it sends them
+    /// at once, and they are lost if there is no connection.
     /// </summary>
     bool ReportsConnections => false;
 
@@ -26,9 +27,10 @@ public interface ITransport
     void Send(ulong peer, ReadOnlySpan<byte> frame);
 
     /// <summary>
-    /// Aborts the connection to a peer, discarding undelivered frames as far as possible, and reconnects. It is called
-    /// when a leader goes silent, so that requests already reported as having an unknown outcome are not executed when
-    /// the network recovers. Thread-safe and non-blocking.
+    /// Aborts the connection to a peer, discards as many undelivered frames as possible, and reconnects. It is called
+    /// when the leader stops responding. Clients have then been told that their forwarded requests have an unknown
+    /// outcome, and those requests should not be executed later when the network recovers. Thread-safe and
+    /// non-blocking.
     /// </summary>
     void Reset(ulong peer);
 
@@ -43,15 +45,17 @@ public interface ITransport
     /// list and then the full one. Thread-safe.
     /// </summary>
     /// <remarks>
-    /// A member with an unknown address has an empty name and URL, and the transport keeps any address that it has. A
-    /// hello from an unlisted node of this cluster must still go to <see cref="PeerGate.Judge"/>, and if it is
-    /// accepted, its frames must be delivered: a joining or lagging node may not know the leader yet.
+    /// If a member's address is unknown, its name and URL are empty, and the transport keeps any address that it
+    /// already has. The transport must also pass handshakes from this cluster's nodes that are not in the list to
+    /// <see cref="PeerGate.Judge"/>, and deliver their frames if they are accepted. The reason is that the list of a
+    /// joining or lagging node may not include the leader yet.
     /// </remarks>
     void SetPeers(IReadOnlyList<MemberAddress> peers);
 
     /// <summary>
-    /// Suggests a URL that a peer reported for itself. The peer may have moved, or its log may be outdated, so try this
-    /// URL only while the one from <see cref="SetPeers"/> fails. Thread-safe and non-blocking.
+    /// Suggests a URL that a peer reported as its own. The peer may really have moved there, but it may also have taken
+    /// the URL from an outdated log. The transport should therefore try this URL only while the URL from
+    /// <see cref="SetPeers"/> fails. Thread-safe and non-blocking.
     /// </summary>
     void SuggestPeerUrl(ulong peer, string peerUrl)
     {

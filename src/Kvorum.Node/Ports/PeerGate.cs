@@ -1,8 +1,8 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// The node's interface for a transport, which delivers peers' frames to it and asks it whether to accept a connection.
-/// Thread-safe.
+/// The interface through which a transport talks to the node. The transport uses it to deliver frames from peers, and
+/// to ask whether to accept a connection. Thread-safe.
 /// </summary>
 public sealed class PeerGate
 {
@@ -17,8 +17,9 @@ public sealed class PeerGate
     public const int LargeFrameBytesMax = 48 * 1024 * 1024;
 
     /// <summary>
-    /// A transport calls <see cref="Progress"/> each time this many bytes of an incomplete frame have arrived. It is 16
-    /// KiB, the largest TLS record. A link that carries less within an election timeout is treated as silent.
+    /// A transport calls <see cref="Progress"/> each time this many bytes of an incomplete frame have arrived. The
+    /// value, 16 KiB, is the size of the largest TLS record. If a link carries fewer bytes within an election timeout,
+    /// the peer is treated as not responding.
     /// </summary>
     public const int ProgressBytes = 16 * 1024;
 
@@ -44,13 +45,15 @@ public sealed class PeerGate
     }
 
     /// <summary>
-    /// Returns the incarnations (ids) of this node's data directory and of those of the peers that have connected.
+    /// Returns the incarnations of this node and of each peer that has connected. An incarnation is the random id of a
+    /// node's data directory.
     /// </summary>
     internal Func<IReadOnlyList<ulong>> Incarnations { get; init; } = () => [];
 
     /// <summary>
-    /// Decides from a peer's hello and incarnations whether the peer belongs to a different cluster that has the same
-    /// ids. A transport that carries the incarnations calls it before <see cref="Judge"/>. It may block.
+    /// Decides whether a peer belongs to a different cluster that happens to have the same cluster and node ids. It
+    /// takes the peer's handshake message and the incarnations (data directory ids) that the peer sent. A transport
+    /// that exchanges incarnations calls it before <see cref="Judge"/>. It may block.
     /// </summary>
     internal Func<PeerHello, IReadOnlyList<ulong>, bool> IsForeign { get; init; } = (_, _) => false;
 
@@ -80,8 +83,8 @@ public sealed class PeerGate
     public bool Receive(ulong peer, ReadOnlyMemory<byte> frame) => _onFrame(peer, frame);
 
     /// <summary>
-    /// Another <see cref="ProgressBytes"/> of an incomplete frame have arrived. Without these calls, a frame that takes
-    /// longer than the election timeout causes an election.
+    /// Reports that another <see cref="ProgressBytes"/> bytes of an incomplete frame have arrived. Without these calls,
+    /// a frame that takes longer than the election timeout to arrive would cause an election.
     /// </summary>
     public void Progress(ulong peer) => _onProgress(peer);
 

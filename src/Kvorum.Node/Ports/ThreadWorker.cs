@@ -1,10 +1,13 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// A worker of the <see cref="ThreadExecutor"/>. Each call of its work function is a turn. A pending turn is run by
-/// whichever thread claims it first: the worker's own, a lent thread or a pool thread.
+/// A worker of the <see cref="ThreadExecutor"/>. After a wake-up, its work function (<c>turn</c>) is called by
+/// whichever thread claims the call first: the worker's dedicated thread, a thread that another component has offered
+/// through a <c>ThreadLoan</c>, or a thread pool thread.
 /// </summary>
-/// <param name="supervise">Called before each turn on the thread of a periodic worker.</param>
+/// <param name="supervise">
+/// If the worker is periodic, its dedicated thread calls this before each call of the work function.
+/// </param>
 #pragma warning disable CA1001 // The event has no unmanaged resource unless its wait handle is requested.
 internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Action supervise)
     : IWorker, IThreadPoolWorkItem
@@ -14,21 +17,27 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     private const int Running = 2;
 
     /// <summary>
-    /// A worker may run on another thread only while its recent turns took less than this. Longer turns indicate load
-    /// or a slow disk, and are better run in parallel on the worker's own thread.
+    /// The worker may run on a thread other than its dedicated thread only while the recent calls of its work function
+    /// took less than this. Longer calls indicate high load or a slow disk, and it is then better for the worker to run
+    /// in parallel on its dedicated thread.
     /// </summary>
     private static readonly TimeSpan ShortTurn = TimeSpan.FromMilliseconds(1);
 
     /// <summary>
-    /// If a worker occupies a borrowed thread for longer than this, a new thread takes over that thread's own work.
+    /// The time for which the work function may block a thread that it borrowed from another component. After that, a
+    /// new thread is started to do that component's work.
     /// </summary>
     private static readonly TimeSpan BlockedTurn = TimeSpan.FromMilliseconds(25);
 
-    /// <summary>The number of periods without a wake-up after which a periodic worker slows down.</summary>
+    /// <summary>
+    /// The number of timer periods without an explicit wake-up after which a periodic worker counts as idle and
+    /// lengthens its period.
+    /// </summary>
     private const int IdlePeriods = 50;
 
     /// <summary>
-    /// The factor by which an idle worker's period grows. It is low enough that <see cref="TickClock"/> loses no ticks.
+    /// The factor by which a periodic worker's timer period is multiplied while the worker is idle. It is small enough
+    /// that <see cref="TickClock"/> can still deliver every tick that elapsed during one period.
     /// </summary>
     private const double IdleFactor = TickClock.TicksMax - 0.5;
 
@@ -39,7 +48,8 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     private long _begunAt;
 
     /// <summary>
-    /// A decaying maximum of the turns' durations: the last duration, or half of the previous value if that is more.
+    /// The recent peak duration of the work function. After each call it becomes the greater of that call's duration
+    /// and half its own previous value.
     /// </summary>
     private long _recentTicks;
     private int _state;
@@ -91,7 +101,7 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
         _turning.Exit();
     }
 
-    /// <summary>Wakes the worker's own thread, so that it runs the pending turn.</summary>
+    /// <summary>Wakes the worker's dedicated thread, so that it makes the pending call of the work function.</summary>
     public void Signal()
     {
         if (Interlocked.Exchange(ref _isSignaled, 1) == 0)
@@ -100,9 +110,14 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
         }
     }
 
-    /// <summary>Runs the pending turn, unless another thread has claimed it.</summary>
-    /// <param name="loan">The calling thread's loan, if that thread has other work of its own.</param>
-    /// <returns>Whether the worker was woken during the turn. The caller must then schedule the next turn.</returns>
+    /// <summary>Makes the pending call of the work function, unless another thread has already claimed it.</summary>
+    /// <param name="loan">
+    /// Set if the calling thread is borrowed from another component, whose work must continue on a new thread if this
+    /// call blocks; otherwise null.
+    /// </param>
+    /// <returns>
+    /// Whether the worker was woken again during the call. The caller must then schedule the next call.
+    /// </returns>
     public bool RunPending(ThreadLoan? loan)
     {
         if (Interlocked.CompareExchange(ref _state, Running, Pending) != Pending)
@@ -126,8 +141,10 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     }
 
     /// <summary>
-    /// Starts a replacement for a borrowed thread that this worker has blocked for too long. If this worker is still
-    /// waiting to run, also wakes its own thread, since the thread that was to run it may be blocked.
+    /// Recovers from blocked threads. If this worker is running on a thread borrowed from another component and has
+    /// blocked it for too long, starts a replacement thread for that component. If this worker is not periodic and has
+    /// been woken but has not started to run, wakes its dedicated thread, because the thread that should have run it
+    /// may be blocked.
     /// </summary>
     public void Supervise()
     {
@@ -151,7 +168,10 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
         }
     }
 
-    /// <returns>False if a turn is running. The thread that runs it then schedules the next turn.</returns>
+    /// <summary>Records that the work function must run again.</summary>
+    /// <returns>
+    /// False if the work function is running. The thread that is running it then schedules the next call.
+    /// </returns>
     private bool MarkPending()
     {
         _quietPeriods = 0;
@@ -163,7 +183,7 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
         using var loan = every is null ? new ThreadLoan(StartThread) : null;
         while (!_isStopped)
         {
-            // Use a timed wait, because a timer would also wake a pool thread.
+            // Wait with a timeout instead of using a timer, because a timer would also wake a thread pool thread.
             _event.Wait((_quietPeriods < IdlePeriods ? every : every * IdleFactor) ?? Timeout.InfiniteTimeSpan);
             _event.Reset();
             Interlocked.Exchange(ref _isSignaled, 0);

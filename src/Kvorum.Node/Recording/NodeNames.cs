@@ -37,13 +37,17 @@ internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<Mem
     public string NameOrId(ulong node) => Find(node) ?? $"{node:x}";
 
     /// <summary>
-    /// Replaces each "node ID" with "node NAME" in a message. Messages that are stored or sent by peers use ids.
+    /// Replaces each "node ID" with "node NAME" in a message. This is needed because messages that are stored, or that
+    /// come from peers, refer to nodes by id.
     /// </summary>
     public string Resolve(string reason) => _known.Aggregate(reason, static (text, member) => text
         .Replace($"node {member.Node:x} ", $"node {member.Name} ", StringComparison.Ordinal)
         .Replace($"node {member.Node:x}.", $"node {member.Name}.", StringComparison.Ordinal));
 
-    /// <summary>Formats a membership with names, such as "n1 n2 (from n1 n2 n3), learners n4".</summary>
+    /// <summary>
+    /// Formats a membership with the nodes' names, such as "n1 n2 (from n1 n2 n3), learners n4". The part in
+    /// parentheses lists the outgoing voters of a joint configuration.
+    /// </summary>
     public string Describe(Membership membership)
     {
         string Part(string before, ReadOnlySpan<NodeId> nodes, string after = "") =>

@@ -17,7 +17,10 @@ internal sealed record ReplicaLog(
         return half > options.SlowSyncMax ? half : options.SlowSyncMax;
     }
 
-    /// <summary>Resumes deferred file work, and the work that waits for disk space.</summary>
+    /// <summary>
+    /// Performs any delayed log truncation that is due, and resumes other deferred file operations and those that are
+    /// waiting for disk space.
+    /// </summary>
     public void OnTick()
     {
         if (Truncations.Tick(isUrgent: Space.IsFull || Space.IsBlocked) is { } kept)
@@ -57,8 +60,8 @@ internal sealed record ReplicaLog(
     }
 
     /// <summary>
-    /// Queues a step's log write. A follower may sync on the thread that received the entries. A leader uses the
-    /// writer's thread, so that its network threads keep reading.
+    /// Queues the log write that a Raft step has requested. A follower may write and sync on the thread that received
+    /// the entries. A leader always uses the log writer's thread, so that its network threads can keep reading.
     /// </summary>
     public void Write(Effects effects, Role role)
     {

@@ -1,6 +1,8 @@
 namespace Kvorum.Node;
 
-/// <summary>The cluster versions that a peer announces; zeros from a build that announces none.</summary>
+/// <summary>
+/// The cluster versions that a peer announces. Both are 0 if the peer's build does not announce versions.
+/// </summary>
 /// <param name="Supported">The highest version that its build supports.</param>
 /// <param name="Required">The version that a build must support to open the peer's data directory.</param>
 public readonly record struct PeerVersions(int Supported, int Required)

@@ -5,29 +5,35 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// Delivers the state machine's changes to watchers. The applier publishes events, a dedicated worker routes them to
-/// the matching watchers, and each watcher's owner takes them.
+/// the matching watchers, and each watcher's consumer then takes them from the watcher.
 /// </summary>
 /// <remarks>
-/// All watchers share one buffer of recent events. A synced watcher is in the index and has a short queue, which the
-/// worker fills. A new watcher, or one whose queue overflowed, is unsynced: it catches up from the buffer or, for older
-/// events, from the store, and then joins the index without a gap. So a slow watcher neither delays others nor
-/// accumulates memory. Without watchers, no events are created.
+/// A watcher is either synced or unsynced. A synced watcher is registered in the routing index, and the worker adds its
+/// events to its own short queue. A watcher is unsynced if it is new or its queue has overflowed. It then reads the
+/// events that it missed from a buffer of recent events that all watchers share or, for older events, from the store.
+/// Once it has caught up, it is added to the routing index without missing any event. A slow watcher therefore neither
+/// delays the others nor accumulates memory. While there are no watchers, no events are created.
 /// </remarks>
 internal sealed class WatchHub
 {
     /// <summary>The memory per queued event: one reference, in an array that may be half empty.</summary>
     private const int QueueSlotBytes = 16;
 
-    /// <summary>An empty queue up to this capacity is kept for the watcher's next events.</summary>
+    /// <summary>
+    /// When a watcher's queue becomes empty, it is kept for reuse if its capacity is at most this many events.
+    /// </summary>
     private const int KeptQueueSlotsMax = 16;
 
     /// <summary>
-    /// Guards the watchers and the recent events. The applier takes it only to start, stop or reset buffering, and for
-    /// backpressure.
+    /// Guards the watchers and the buffer of recent events. The applier takes this lock only to start, stop or reset
+    /// the buffering of events, and to apply backpressure.
     /// </summary>
     private readonly Lock _lock = new();
 
-    /// <summary>Guards the handover of published events to the worker. Taken after <see cref="_lock"/>.</summary>
+    /// <summary>
+    /// Guards the published events as they pass from the applier to the watch worker. Lock order: take
+    /// <see cref="_lock"/> first if both locks are needed.
+    /// </summary>
     private readonly Lock _publishLock = new();
 
     private readonly HistoryReader _history;
@@ -40,12 +46,14 @@ internal sealed class WatchHub
     private readonly List<Watcher> _foundByApplier = [];
 
     /// <summary>
-    /// The watchers to notify after this round of routing, because their queues were empty before it.
+    /// The watchers to notify once the current batch of events has been routed. These are the watchers whose queues
+    /// were empty and have now received an event.
     /// </summary>
     private readonly List<Watcher> _woken = [];
 
     /// <summary>
-    /// Watchers that have caught up from the store and wait for the applier to start buffering events.
+    /// The watchers that have read all past events from the store, and are waiting for the applier to start buffering
+    /// new events.
     /// </summary>
     private readonly List<Watcher> _waiting = [];
 
@@ -73,7 +81,8 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// The most events queued for one watcher. Beyond that, its queue is dropped and it must catch up.
+    /// The maximum number of events queued for one watcher. If it is exceeded, the queue is discarded and the watcher
+    /// must catch up on the events that it missed.
     /// </summary>
     public int QueuedEventsMax { get; init; } = WatchLimits.QueuedEventsMax;
 
@@ -84,19 +93,20 @@ internal sealed class WatchHub
     public NodeMetrics Metrics { get; init; } = new();
 
     /// <summary>
-    /// Whether the applier should end its batch and publish the staged events before it creates more. Read it on the
-    /// applier's thread.
+    /// Whether so many watch events have accumulated that the applier should end its current batch and publish them
+    /// before it applies more entries. Read it only on the applier's thread.
     /// </summary>
     public bool IsBatchFull => _stagedBytes > _bytesMax / 2;
 
     /// <summary>
-    /// Whether one command has produced more events than a watcher can be sent, so that no more are staged.
+    /// Whether a single command has produced more events than fit in a response to a watcher. The command's remaining
+    /// events are then not buffered.
     /// </summary>
     private bool IsOverflowing => _stagedBytes - _bytesMax > _readable.ResponseBytesMax;
 
     /// <summary>
-    /// Starts or stops buffering, and returns whether the next batch must create events. The applier calls it between
-    /// batches.
+    /// Starts buffering events if there are watchers, and stops if there are none. Returns whether the next batch of
+    /// applied entries must create events. The applier calls it between batches.
     /// </summary>
     public bool BeginBatch(long revision)
     {
@@ -132,7 +142,8 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// Stages the event for a written row until its batch is published. Runs on the applier's thread.
+    /// Creates the event for a written row, and holds it back until the applier publishes the current batch. Runs on
+    /// the applier's thread.
     /// </summary>
     public void Written(in Row row)
     {
@@ -144,13 +155,14 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// Passes the staged events to the worker, once their writes are visible to readers. Runs on the applier's thread.
+    /// Passes the events of the applied batch to the watch worker. Call it on the applier's thread, once the batch's
+    /// writes are visible to readers.
     /// </summary>
     public void Publish(long revision)
     {
         if (IsOverflowing)
         {
-            Restored(revision); // The events are incomplete, so every watcher reads its own from the store.
+            Restored(revision); // Some events were not buffered, so make all watchers read from the store.
             return;
         }
 
@@ -442,7 +454,7 @@ internal sealed class WatchHub
             watcher.Taken = found.CompleteTo;
             if (_isBuffering || found.CompleteTo < view.Revision)
             {
-                watcher.Notify(); // The next call reads more events or makes the watcher synced.
+                watcher.Notify(); // The next Take reads more events, or adds the watcher to the routing index.
             }
             else if (!watcher.IsClosed)
             {
@@ -483,8 +495,8 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// Drops the queues of slow watchers that still reference events evicted from the buffer. That limits the events in
-    /// all queues to twice the buffer's size.
+    /// Discards the queues of slow watchers if they still hold events that have been evicted from the shared buffer of
+    /// recent events. This limits the memory of all queued events to twice the size of that buffer.
     /// </summary>
     private void SweepQueues()
     {
@@ -506,8 +518,8 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// Stops routing new events to a watcher and drops its queue. The watcher then catches up from the first revision
-    /// that it has not taken.
+    /// Stops routing new events to a watcher and discards its queued events. The watcher must then catch up, starting
+    /// at the first revision that its consumer has not received.
     /// </summary>
     private void FallBehind(Watcher watcher)
     {

@@ -19,7 +19,9 @@ public static class KvorumGrainStorageExtensions
         builder.AddKvorumGrainStorage(DefaultName, configureOptions);
 
     /// <summary>Adds Kvorum as the default grain storage provider.</summary>
-    /// <param name="configureOptions">Null for the defaults and the application's <c>KvorumClient</c>.</param>
+    /// <param name="configureOptions">
+    /// Configures the provider. If null, it uses the default options and the application's <c>KvorumClient</c>.
+    /// </param>
     public static ISiloBuilder AddKvorumGrainStorageAsDefault(
         this ISiloBuilder builder, Action<OptionsBuilder<KvorumStorageOptions>>? configureOptions = null) =>
         builder.AddKvorumGrainStorage(DefaultName, configureOptions);
@@ -30,7 +32,9 @@ public static class KvorumGrainStorageExtensions
         builder.AddKvorumGrainStorage(name, options => options.Configure(configureOptions));
 
     /// <summary>Adds Kvorum as a named grain storage provider.</summary>
-    /// <param name="configureOptions">Null for the defaults and the application's <c>KvorumClient</c>.</param>
+    /// <param name="configureOptions">
+    /// Configures the provider. If null, it uses the default options and the application's <c>KvorumClient</c>.
+    /// </param>
     public static ISiloBuilder AddKvorumGrainStorage(
         this ISiloBuilder builder, string name,
         Action<OptionsBuilder<KvorumStorageOptions>>? configureOptions = null)
@@ -46,7 +50,9 @@ public static class KvorumGrainStorageExtensions
         services.AddKvorumGrainStorage(DefaultName, configureOptions);
 
     /// <summary>Adds Kvorum as the default grain storage provider.</summary>
-    /// <param name="configureOptions">Null for the defaults and the application's <c>KvorumClient</c>.</param>
+    /// <param name="configureOptions">
+    /// Configures the provider. If null, it uses the default options and the application's <c>KvorumClient</c>.
+    /// </param>
     public static IServiceCollection AddKvorumGrainStorageAsDefault(
         this IServiceCollection services, Action<OptionsBuilder<KvorumStorageOptions>>? configureOptions = null) =>
         services.AddKvorumGrainStorage(DefaultName, configureOptions);
@@ -57,7 +63,9 @@ public static class KvorumGrainStorageExtensions
         services.AddKvorumGrainStorage(name, options => options.Configure(configureOptions));
 
     /// <summary>Adds Kvorum as a named grain storage provider.</summary>
-    /// <param name="configureOptions">Null for the defaults and the application's <c>KvorumClient</c>.</param>
+    /// <param name="configureOptions">
+    /// Configures the provider. If null, it uses the default options and the application's <c>KvorumClient</c>.
+    /// </param>
     public static IServiceCollection AddKvorumGrainStorage(
         this IServiceCollection services, string name,
         Action<OptionsBuilder<KvorumStorageOptions>>? configureOptions = null)

@@ -22,14 +22,15 @@ public sealed record ElectionDue(bool SkipsPreVote = false) : Input;
 public sealed record Receive(Message Message) : Input
 {
     /// <summary>
-    /// Whether the log's disk has free space. If not, a leader rejects forwarded commands. The Raft core makes that
-    /// rejection itself, so that it cannot later accept a duplicate of a message that was reported as not proposed.
+    /// Whether the log's disk has free space. If not, a leader rejects commands that followers forward. The Raft core
+    /// must make this rejection itself, so that it knows of it. Otherwise it could later accept a duplicate of a
+    /// message whose commands were already reported as not proposed.
     /// </summary>
     public bool HasRoom { get; init; } = true;
 }
 
 /// <summary>
-/// Proposes commands for this node's clients. <see cref="Effects.Proposed"/> holds the outcome in the same step.
+/// Proposes commands for this node's clients. The outcome appears immediately, in <see cref="Effects.Proposed"/>.
 /// </summary>
 /// <param name="Commands">The payloads: at least one, and at most <see cref="RaftOptions.ProposalsMax"/>.</param>
 /// <param name="RequestId">
@@ -38,14 +39,15 @@ public sealed record Receive(Message Message) : Input
 public sealed record Propose(ReadOnlyMemory<ReadOnlyMemory<byte>> Commands, ulong RequestId) : Input
 {
     /// <summary>
-    /// A batch whose commands average at most this size may use the capacity that is reserved for small commands.
+    /// A batch of commands counts as small if their average size is at most this many bytes. Such a batch may use the
+    /// capacity that is reserved for small commands.
     /// </summary>
     public const int SmallCommandBytes = 1024;
 }
 
 /// <summary>
-/// Requests a read index for linearizable reads. The outcome appears in <see cref="Effects.Reads"/>, in this step or a
-/// later one.
+/// Requests a read index for linearizable reads. The outcome appears in <see cref="Effects.Reads"/>, either in the
+/// effects of this input or in those of a later input.
 /// </summary>
 /// <param name="RequestId">
 /// Identifies the batch of reads. Ids increase, are never 0, and are not reused by a retry.
@@ -59,9 +61,9 @@ public sealed record Persisted(WriteId Id) : Input;
 public sealed record Applied(LogIndex Index) : Input;
 
 /// <summary>
-/// Reports whether a client of this node, such as a watcher, waits for writes made through other nodes. If none does,
-/// the leader may send the commit index with the next entries or tick instead of in a separate message. The initial
-/// value is true.
+/// Reports whether a client of this node, such as a watcher, is waiting for writes that are made through other nodes.
+/// If no client is, the leader need not send a separate message for each new commit index. It may delay the commit
+/// index until it next sends entries, or until its next tick. The initial value is true.
 /// </summary>
 public sealed record CommitInterest(bool AwaitsCommits) : Input;
 
@@ -77,12 +79,15 @@ public sealed record SnapshotInstalled(SnapshotDescriptor Snapshot) : Input;
 /// Consecutive entries from the requested index on; empty if they are no longer in the log.
 /// </param>
 /// <param name="Before">
-/// The value of <c>FetchEntries.Before</c> in the request, which is set only for a log repair.
+/// A copy of <c>FetchEntries.Before</c> from the request. It is set only if the entries were read for a log repair.
 /// </param>
 public sealed record Fetched(NodeId Peer, ReadOnlyMemory<LogEntry> Entries, EntryId Before = default) : Input;
 
 /// <summary>The chunk asked for by <see cref="Effects.ChunkReads"/> was read.</summary>
-/// <param name="Data">Empty when the snapshot is gone; the leader then offers its newest one.</param>
+/// <param name="Data">
+/// The chunk's bytes. Empty if the snapshot no longer exists, in which case the leader sends its latest snapshot
+/// instead.
+/// </param>
 public sealed record ChunkRead(NodeId Peer, SnapshotDescriptor Snapshot, ulong Offset, ReadOnlyMemory<byte> Data) : Input;
 
 /// <summary>The host has stored or discarded a chunk from <see cref="Effects.ChunkWrites"/>.</summary>
@@ -101,8 +106,9 @@ public sealed record ConnectionLost(NodeId Peer) : Input;
 public sealed record ConnectionMade(NodeId Peer) : Input;
 
 /// <summary>
-/// Another part of a large message has arrived from <paramref name="Peer"/>, whose heartbeats or responses are queued
-/// behind that message. This input only postpones timeouts: it confirms neither a read nor an entry.
+/// Reports that another part of a large message has arrived from <paramref name="Peer"/>. The peer is alive, but its
+/// heartbeats or responses are queued behind that message. This input only postpones timeouts. It does not count as an
+/// acknowledgement of a read or an entry.
 /// </summary>
 public sealed record ReceiveProgress(NodeId Peer) : Input;
 
@@ -126,22 +132,26 @@ public sealed record ReceiveProgress(NodeId Peer) : Input;
 public sealed record Standing(NodeId Peer, bool MayVote, ulong Incarnation = 0, bool IsVoid = false) : Input;
 
 /// <summary>
-/// Requests a leadership transfer (thesis §3.10). The outcome appears in <see cref="Effects.Admin"/>: in this step, or
-/// later if the request is forwarded to the leader.
+/// Requests a leadership transfer (thesis §3.10). The outcome appears in <see cref="Effects.Admin"/>, either
+/// immediately or, if the request is forwarded to the leader, later.
 /// </summary>
-/// <param name="To">A voter; null to choose by <see cref="RankSuccessors"/>, then by progress.</param>
+/// <param name="To">
+/// The voter that should become leader. If null, the leader chooses by rank (<see cref="RankSuccessors"/>), and then by
+/// replication progress.
+/// </param>
 /// <param name="RequestId">Identifies the outcome. If it is 0, a follower does not forward the request.</param>
 public sealed record TransferLeadership(NodeId? To = null, ulong RequestId = 0) : Input;
 
 /// <summary>
-/// Ranks the voters for a leadership transfer without a target, which prefers the highest rank. Unlisted voters have
-/// rank 0.
+/// Sets the voters' ranks. If a leadership transfer does not name a target, the leader prefers the voter with the
+/// highest rank. Voters that are not listed have rank 0.
 /// </summary>
 public sealed record RankSuccessors(IReadOnlyList<(NodeId Node, int Rank)> Ranks) : Input;
 
 /// <summary>
-/// Requests a membership change. The outcome appears in <see cref="Effects.Admin"/>: in this step, or later if the
-/// request is forwarded to the leader. An accepted change is appended, but may not be committed yet.
+/// Requests a membership change. The outcome appears in <see cref="Effects.Admin"/>, either immediately or, if the
+/// request is forwarded to the leader, later. An accepted change has been appended to the log, but may not be committed
+/// yet.
 /// </summary>
 /// <param name="IsDryRun">Whether the leader only validates the change.</param>
 /// <param name="RequestId">Identifies the outcome. Ids increase and are never 0.</param>

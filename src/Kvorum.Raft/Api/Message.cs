@@ -65,10 +65,11 @@ public sealed record AppendEntries(
 /// rejection, the index of the rejected <see cref="AppendEntries.Previous"/>.
 /// </param>
 /// <param name="Hint">
-/// In a rejection, the follower's last entry whose index and term are at most those of
-/// <see cref="AppendEntries.Previous"/>; the leader continues its search there (paper §5.3, end). In an acceptance, the
-/// field carries the follower's <see cref="CommitInterest"/>: zero if the follower wants new commit indexes at once,
-/// otherwise its last entry. Older builds send zero in an acceptance, and ignore the field there.
+/// In a rejection, the follower's last entry whose index and term are both at most those of
+/// <see cref="AppendEntries.Previous"/>. The leader continues its search for a matching entry from there (paper §5.3,
+/// end). In an acceptance, the field is reused for the follower's <see cref="CommitInterest"/>: it is zero if the
+/// follower wants to be told of new commit indexes immediately, and otherwise the follower's last entry. Older builds
+/// send zero in an acceptance, and ignore the field when they receive an acceptance.
 /// </param>
 /// <param name="HasLostTail">
 /// Whether the follower has lost entries that it acknowledged in this term, up to <paramref name="Match"/>. Its log now
@@ -93,15 +94,20 @@ public sealed record AppendReply(
 /// Leader → follower: asserts leadership (paper §5.2). The follower replies without waiting for its disk.
 /// </summary>
 /// <param name="Commit">
-/// The last committed entry that the follower is known to have. It includes the term, because a disk that lost its
-/// newest write may hold another entry at that index. The term is 0 if the leader has truncated that entry.
+/// The index and term of the last committed entry that the follower is known to have. The term is included because a
+/// follower whose disk lost its latest write may have a different entry at that index. The term is 0 if the leader has
+/// already removed that entry from its log.
 /// </param>
-/// <param name="ReadRound">The newest read round this heartbeat asks to confirm (thesis §6.4); 0 for none.</param>
+/// <param name="ReadRound">
+/// The number of the latest batch of linearizable reads for which the leader wants its leadership confirmed (thesis
+/// §6.4); 0 for none.
+/// </param>
 public sealed record Heartbeat(GroupId Group, NodeId From, NodeId To, Term Term, EntryId Commit, ulong ReadRound)
     : Message(Group, From, To, Term);
 
 /// <summary>
-/// Follower → leader: acknowledges a heartbeat and confirms every read round up to <paramref name="ReadRound"/>.
+/// Follower → leader: acknowledges a heartbeat. This confirms the leadership for all batches of reads numbered up to
+/// <paramref name="ReadRound"/>.
 /// </summary>
 public sealed record HeartbeatReply(GroupId Group, NodeId From, NodeId To, Term Term, ulong ReadRound)
     : Message(Group, From, To, Term);
@@ -128,8 +134,9 @@ public sealed record InstallSnapshotReply(
     : Message(Group, From, To, Term)
 {
     /// <summary>
-    /// Whether this reply names no snapshot and only reports that a large message is still arriving. This message type
-    /// is used because it is the only one that older builds count as activity and otherwise ignore.
+    /// Whether this reply is not about a snapshot, and only tells the leader that a large message is still being
+    /// received. This message type is reused for that purpose because it is the only type that older builds count as a
+    /// sign of life and otherwise ignore.
     /// </summary>
     internal bool IsProgressReport => LastIncluded == EntryId.Start;
 }
@@ -145,7 +152,8 @@ public sealed record ForwardProposals(
     : Message(Group, From, To, Term);
 
 /// <summary>
-/// Leader → follower: the forwarded commands became entries from <paramref name="First"/> on, or none did.
+/// Leader → follower: the reply to forwarded commands. Either all of them were appended, as consecutive entries
+/// starting at <paramref name="First"/>, or none was.
 /// </summary>
 /// <param name="Offset">The position in the batch of this part's first command.</param>
 /// <param name="Count">How many commands the part has.</param>
@@ -181,8 +189,8 @@ public sealed record ReadIndexReply(
 public sealed record TimeoutNow(GroupId Group, NodeId From, NodeId To, Term Term) : Message(Group, From, To, Term);
 
 /// <summary>
-/// Carries the committed membership to a node that is unresponsive, out of date or removed. The receiver's own
-/// membership does not change: it only learns the members' addresses, or that it was removed.
+/// Sends the committed membership to a node that is unresponsive, out of date or removed. The receiver does not adopt
+/// this membership. It uses the message only to learn the members' addresses, or to learn that it was removed.
 /// </summary>
 /// <param name="Index">The log index of <paramref name="Membership"/>, which is committed.</param>
 public sealed record MembershipNotice(
@@ -212,7 +220,8 @@ public sealed record AdminReply(
 /// any role and term.
 /// </summary>
 /// <param name="Before">
-/// An intact entry of the sender's log. All logs that contain it are identical up to it (paper §5.3).
+/// An undamaged entry in the sender's log. Any log that contains this entry has the same entries before it (paper
+/// §5.3), so any such peer can supply them.
 /// </param>
 /// <param name="First">The lowest index that is wanted.</param>
 public sealed record MendRequest(
@@ -224,7 +233,7 @@ public sealed record MendRequest(
 /// The entry named in the request. The sender has it if the result is <see cref="MendResult.Found"/>.
 /// </param>
 /// <param name="Previous">
-/// If the result is <c>Found</c>, the entry just before <paramref name="Entries"/> in the sender's log.
+/// If the result is <c>Found</c>, the id of the entry just before <paramref name="Entries"/> in the sender's log.
 /// </param>
 /// <param name="Entries">
 /// If found, entries that precede <paramref name="Before"/>, starting at the lowest requested index that the sender
@@ -246,6 +255,6 @@ public enum MendResult : byte
     /// <summary>The sender's log does not contain the entry.</summary>
     Unknown = 2,
 
-    /// <summary>The sender's log no longer has any entries before the requested one.</summary>
+    /// <summary>The entries before the one named in the request are no longer in the sender's log.</summary>
     Gone = 3,
 }

@@ -7,14 +7,18 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
     public PeerProgress[] Peers { get; set; } = peers;
 
     /// <summary>
-    /// The index of the no-op that opened the term: everything from here on is of the leader's own term.
+    /// The index of the no-op entry that the leader appended when it was elected. All entries from this index on belong
+    /// to the leader's current term.
     /// </summary>
     public LogIndex TermStart { get; } = termStart;
 
     /// <summary>Payload bytes of entries that are not yet both applied and durable here.</summary>
     public long UnsettledBytes { get; set; }
 
-    /// <summary>The last index that is not counted in <see cref="UnsettledBytes"/>.</summary>
+    /// <summary>
+    /// The log index up to which entries are both applied and durable on this node. <see cref="UnsettledBytes"/> counts
+    /// only the entries after this index.
+    /// </summary>
     public LogIndex Settled { get; set; }
 
     public int TicksSinceHeartbeat { get; set; }
@@ -28,7 +32,8 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
     public NodeId? Transferee { get; set; }
 
     /// <summary>
-    /// Whether the transfer was requested without a target, so that an unresponsive transferee may be replaced.
+    /// Whether the leadership transfer was requested without a target. If so, the leader may choose another target when
+    /// the current one does not respond.
     /// </summary>
     public bool IsTransferToAnybody { get; set; }
 
@@ -37,11 +42,15 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
     public bool IsTimeoutNowSent { get; set; }
 
     /// <summary>
-    /// Whether the leader was removed and has started a transfer. If the transfer fails, it steps down anyway.
+    /// Whether the leader has been removed from the cluster and has started a leadership transfer. If the transfer
+    /// fails, the leader steps down anyway.
     /// </summary>
     public bool IsResigning { get; set; }
 
-    /// <summary>The reads that arrived since the last read round started, and wait for the next one.</summary>
+    /// <summary>
+    /// The reads that are waiting for the next read round to start. A read round is one exchange of heartbeats that
+    /// confirms leadership for a batch of reads.
+    /// </summary>
     public List<WaitingRead> Gathering { get; set; } = [];
 
     /// <summary>
@@ -50,10 +59,14 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
     /// </summary>
     public Queue<ReadRound> Rounds { get; } = new();
 
-    /// <summary>The tick at which the newest read round started.</summary>
+    /// <summary>
+    /// The tick at which the leader last started a round of heartbeats to confirm its leadership for reads.
+    /// </summary>
     public ulong RoundStartedAt { get; set; }
 
-    /// <summary>How long the last completed read round took.</summary>
+    /// <summary>
+    /// The number of ticks that the last completed round of heartbeats took to confirm leadership for reads.
+    /// </summary>
     public ulong RoundTicks { get; set; }
 
     /// <summary>Reads in <see cref="Gathering"/> and <see cref="Rounds"/> together.</summary>
@@ -79,8 +92,9 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
 /// <param name="Follower">The follower that requested the read; null for this node's own clients.</param>
 internal readonly record struct WaitingRead(NodeId? Follower, ulong RequestId);
 
-/// <summary>One confirmation of leadership for many reads (thesis §6.4).</summary>
+/// <summary>A round of heartbeats that confirms leadership once for a whole batch of reads (thesis §6.4).</summary>
 /// <param name="Index">
-/// The read index: the commit index when the round started, which was after all of its reads arrived.
+/// The read index, which is the commit index at the start of the round. All reads in the batch arrived before the round
+/// started.
 /// </param>
 internal readonly record struct ReadRound(ulong Number, LogIndex Index, List<WaitingRead> Reads, ulong StartedAt);

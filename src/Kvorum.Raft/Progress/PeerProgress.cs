@@ -13,7 +13,10 @@ internal enum ProgressState : byte
     Snapshot = 2,
 }
 
-/// <summary>What a leader knows about one peer (paper Fig. 2: nextIndex, matchIndex) and how it sends to it.</summary>
+/// <summary>
+/// The leader's replication state for one peer: nextIndex and matchIndex (paper Fig. 2), and the flow control for
+/// messages to that peer.
+/// </summary>
 internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOptions options)
 {
     /// <summary>
@@ -34,7 +37,9 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         _ => "snapshot",
     };
 
-    /// <summary>The last index known to be durable on the peer and equal to ours (paper: matchIndex).</summary>
+    /// <summary>
+    /// The last index known to be durable on the peer and to match the leader's log (matchIndex in the paper).
+    /// </summary>
     public LogIndex Match { get; private set; }
 
     /// <summary>The next index to send (paper: nextIndex); ahead of acknowledgements while replicating.</summary>
@@ -68,7 +73,8 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     };
 
     /// <summary>
-    /// The tick at which the unresponsive peer was last sent a <see cref="MembershipNotice"/>; 0 for never.
+    /// The tick at which the leader last sent a <see cref="MembershipNotice"/> to the peer because it did not respond;
+    /// 0 for never.
     /// </summary>
     public ulong NoticeSentAt { get; set; }
 
@@ -79,29 +85,37 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     public ulong RoundStartedAt { get; set; } = now;
 
     /// <summary>
-    /// For a learner, the number of consecutive catch-up rounds completed within an election timeout each.
+    /// For a learner, the number of consecutive catch-up rounds that each took no longer than an election timeout.
     /// </summary>
     public int TimelyRounds { get; set; }
 
     /// <summary>
-    /// The tick at which the retransmission timer last restarted: on progress, or on a send with nothing in flight.
+    /// The tick at which the retransmission timer was last restarted. It restarts when the peer makes progress, and
+    /// when the leader sends a message while no other message is in flight.
     /// </summary>
     public ulong LastProgressAt { get; set; } = now;
 
-    /// <summary>The newest read round the peer confirmed.</summary>
+    /// <summary>
+    /// The number of the latest read round (a heartbeat that confirms leadership for a batch of reads) that the peer
+    /// has acknowledged.
+    /// </summary>
     public ulong ReadRound { get; set; }
 
-    /// <summary>The highest commit index sent to the peer, capped at the entries that it has been sent.</summary>
+    /// <summary>
+    /// The highest commit index that was sent to the peer. It never exceeds the index of the last entry that was sent
+    /// to the peer.
+    /// </summary>
     public LogIndex CommitSent { get; set; }
 
     /// <summary>
-    /// The index that the peer's clients wait for. Commits up to it are sent to the peer without delay.
+    /// The log index that the peer's clients are waiting to see committed. Until the commit index reaches it, each new
+    /// commit index is sent to the peer without delay.
     /// </summary>
     public LogIndex CommitWanted { get; set; }
 
     /// <summary>
-    /// Whether the peer wants new commit indexes at once (<see cref="CommitInterest"/>), as of its last
-    /// acknowledgement.
+    /// Whether the peer's last acknowledgement asked to be told of each new commit index immediately
+    /// (<see cref="CommitInterest"/>).
     /// </summary>
     public bool AwaitsCommits { get; set; } = true;
 
@@ -109,7 +123,8 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     public SnapshotDescriptor? Snapshot { get; private set; }
 
     /// <summary>
-    /// The size of the last snapshot offered. It is kept after the transfer, while the peer catches up on the log.
+    /// The size of the last snapshot that was offered to the peer. It stays set after the transfer, because it affects
+    /// how much of the log the leader keeps while the peer catches up.
     /// </summary>
     public ulong SnapshotBytes { get; private set; }
 
@@ -192,15 +207,17 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     }
 
     /// <summary>
-    /// Restarts probing right after <see cref="Match"/>, because the messages in flight may be lost. If a probe is
-    /// already running and the entry at Match has been compacted, the probe keeps its index instead. On a new leader
-    /// Match is still zero, so restarting there would send an up-to-date peer a needless snapshot.
+    /// Returns to the probe state, because the messages in flight may have been lost. Probing normally restarts at the
+    /// entry after <see cref="Match"/>. However, if the peer is already being probed and the entry at <c>Match</c> has
+    /// been compacted, probing continues at the current index. On a new leader <c>Match</c> is still zero, so
+    /// restarting there would needlessly send a snapshot to a peer that is up to date.
     /// </summary>
     public void ProbeAgain(LogIndex logStart) =>
         BecomeProbe(State == ProgressState.Probe && Match < logStart ? Next : Match.Next);
 
     /// <summary>
-    /// Discards the peer's acknowledgements and probes again. Its first rejection reveals where its log ends.
+    /// Forgets which entries the peer has acknowledged, and starts probing it again. The peer's first rejection will
+    /// reveal where its log ends.
     /// </summary>
     public void Forget()
     {

@@ -4,9 +4,14 @@ using Kvorum.Raft;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>The engine's metadata as of one publish, written in the same batch as its rows.</summary>
-/// <param name="Generation">The prefix of the valid rows' keys. Loading a snapshot starts a new generation.</param>
-/// <param name="SupersededFrom">A lower bound of the revisions in compaction's work list.</param>
+/// <summary>
+/// The engine's metadata. Whenever the engine publishes changes, it writes this record in the same RocksDB batch as the
+/// changed rows.
+/// </summary>
+/// <param name="Generation">
+/// A number that prefixes the RocksDB keys of all current rows. Loading a snapshot switches to a new number.
+/// </param>
+/// <param name="SupersededFrom">A lower bound on the revisions in the work list of MVCC compaction.</param>
 internal readonly record struct EngineState(
     uint Generation, LogIndex Applied, long Revision, long Compacted, long KeyCount, long SupersededFrom)
 {

@@ -12,7 +12,7 @@ namespace Kvorum.RocksDb;
 /// </summary>
 internal static class FileArchive
 {
-    /// <summary>RocksDB's file with the name of the manifest, which lists the tables.</summary>
+    /// <summary>The RocksDB file that names the current manifest. The manifest in turn lists the table files.</summary>
     public const string Current = "CURRENT";
 
     /// <summary>The maximum number of SST files, which is several terabytes at RocksDB's default file size.</summary>
@@ -24,7 +24,8 @@ internal static class FileArchive
     private const int BufferBytes = 64 << 10;
 
     /// <summary>
-    /// A file is synced after this many bytes, as a snapshot is, so that syncs of the log never wait behind more data.
+    /// A file that is being written is synced each time this many bytes have been added, like a snapshot file. A sync
+    /// of the Raft log on the same disk then never has to wait for more data than this.
     /// </summary>
     private const long UnsyncedBytesMax = 32 << 20;
 

@@ -17,12 +17,12 @@ internal enum ArchiveFileKind
 }
 
 /// <summary>
-/// An archive file, as described by its name (docs/formats.md, "Archive"). The names alone are enough to find the
-/// restorable periods.
+/// An archive file, with the properties that are parsed from its name (docs/formats.md, "Archive"). The file names
+/// alone are enough to determine which periods of time can be restored.
 /// </summary>
 /// <param name="Folder">
-/// TIMELINE/full for a full backup, or TIMELINE/log/GROUP. A timeline is one cluster's history, and a group is a folder
-/// of consecutive log files.
+/// TIMELINE/full for a full backup, or TIMELINE/log/GROUP for a log file. TIMELINE is the folder that holds one
+/// cluster's history, and GROUP is a subfolder of consecutive log files.
 /// </param>
 /// <param name="After">The log index before the file's first entry.</param>
 /// <param name="Time">
@@ -35,7 +35,7 @@ internal sealed record ArchiveFile(
 
     private static readonly string[] Extensions = ["full", "log", "gap"];
 
-    /// <summary>The stored size, if the file was listed.</summary>
+    /// <summary>The file's size in the archive. It is set only if this object comes from a directory listing.</summary>
     public long Bytes { get; init; }
 
     public string Name => string.Create(

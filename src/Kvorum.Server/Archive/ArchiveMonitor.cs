@@ -3,10 +3,14 @@ using Kvorum.Node;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Monitors other nodes' writes to the archive. A follower checks that it could continue the leader's timeline (the
-/// folder with the cluster's history); the leader checks that no other cluster uses the archive. A running cluster adds
-/// a file every five seconds, so two listings show whether a timeline is active without comparing clocks.
+/// Monitors what other nodes write to the archive. The archive keeps a cluster's history in a folder called a timeline.
+/// A follower checks that it could take over writing the leader's timeline. The leader checks that no other cluster
+/// writes to the archive.
 /// </summary>
+/// <remarks>
+/// A running cluster adds a file every five seconds. Comparing two successive directory listings therefore shows
+/// whether a timeline is in use, without relying on the nodes' clocks.
+/// </remarks>
 internal sealed class ArchiveMonitor(ArchiveTarget target)
 {
     public static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(15);
@@ -21,7 +25,7 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
 
     private readonly IArchiveStore _store = target.Store;
 
-    /// <summary>The newest file of each timeline at the last check.</summary>
+    /// <summary>The latest file in each timeline (a folder with one cluster's history), as of the last check.</summary>
     private readonly Dictionary<string, ArchiveFile> _tips = [];
     private (bool Follows, Timeline? Written) _role;
     private long? _checkedAt;
@@ -80,8 +84,9 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
                 var grown = Grown(Timeline.All(_store, cancel).Where(other => other != own), cancel);
                 if (_hasChecked)
                 {
-                    // Do not report timelines that this same cluster wrote earlier (marked with long.MaxValue). After a
-                    // change of the encryption key, the former leader may still be finishing one.
+                    // Do not report timelines that this same cluster wrote earlier, for which ReplacedBy returns
+                    // long.MaxValue. Such a timeline can still grow: after the encryption key is changed, the former
+                    // leader may still be finishing its last writes to it.
                     var replaced = grown.Count == 0 ? [] : Lineage.ReplacedBy(own, cancel);
                     target.Progress.OnOtherWriter(
                         grown.Find(other => replaced.GetValueOrDefault(other.Name) != long.MaxValue)?.Name);
@@ -111,7 +116,7 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
         }
         catch (FileNotFoundException)
         {
-            return; // The leader has just replaced its heartbeat file.
+            return; // The listed file is gone because the leader has just replaced its heartbeat file.
         }
         catch (Exception e) when (e is IOException or ArchiveException)
         {
@@ -123,8 +128,8 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
             target.Progress.OnChecking(isChecking: false);
         }
 
-        // Treat the first check as a miss. Without an earlier listing every file looks new, even in a directory that
-        // the leader does not write.
+        // Count the first check as failed. Without an earlier listing to compare with, every file looks new, even in a
+        // directory that the leader does not write to.
         _misses = _followed is null || !_hasChecked ? _misses + 1 : 0;
         _hasChecked = true;
         if (_misses is 0 or >= MissesMax)
@@ -137,7 +142,7 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
     /// <exception cref="ArchiveException">The new file cannot be read.</exception>
     private Timeline? FindFollowed(ulong cluster, CancellationToken cancel)
     {
-        // Check the known timeline first, which usually takes just one listing.
+        // Check the timeline that the previous check found first, which usually takes only one directory listing.
         var grown = _followed is { } known
             && IsNew(known, known.Files(_tips[known.Name].Folder, cancel).MaxBy(file => (file.Last, file.Time)))
                 ? [known]

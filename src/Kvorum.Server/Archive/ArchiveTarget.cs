@@ -19,8 +19,8 @@ internal sealed record ArchiveTarget(
     public MemberDirectory? Members { get; init; }
 
     /// <summary>
-    /// The name of the marker file that records this node's peer URL in the archive. The URL comes from the settings,
-    /// because a copied data directory holds the original node's address.
+    /// The name of the marker file that records this node's peer URL in the archive. The URL is taken from the settings
+    /// and not from the data directory, because a copied data directory still contains the original node's address.
     /// </summary>
     public string OwnMarker => Lineage.MarkerOf(MemberUrl.OwnPeerUrl(Options));
 
@@ -50,7 +50,8 @@ internal sealed record ArchiveTarget(
     }
 
     /// <summary>
-    /// Encodes an archive file into a buffer for <see cref="IArchiveStore.Put"/>; null if it was abandoned.
+    /// Encodes an archive file into a buffer for <see cref="IArchiveStore.Put"/>. Returns null if the <c>write</c>
+    /// callback abandons the file.
     /// </summary>
     /// <param name="write">Writes the content after the preamble; returns false to abandon the file.</param>
     public Spool? Prepare(ArchiveFile file, LogMark end, Func<ArchiveWriter, bool> write)
@@ -77,9 +78,13 @@ internal sealed record ArchiveTarget(
         }
     }
 
-    /// <summary>Reads a file's preamble to find out whether this cluster wrote it, and where its log ends.</summary>
+    /// <summary>
+    /// Reads an archive file's preamble to find out whether this cluster wrote the file, and at which log position the
+    /// file ends.
+    /// </summary>
     /// <returns>
-    /// The log position at the file's end; null if another cluster wrote it, even one with the same id.
+    /// The log position at the end of the file. Null if another cluster wrote the file, even a cluster with the same
+    /// id.
     /// </returns>
     /// <exception cref="ArchiveException">The file is corrupt, or was encrypted with another key.</exception>
     public LogMark? EndOfOwn(ArchiveFile file, CancellationToken cancel)

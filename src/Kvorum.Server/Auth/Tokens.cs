@@ -7,15 +7,16 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Issues and verifies tokens. The digests of simple tokens are replicated, so they work on every node and after
-/// restarts.
+/// Issues and verifies authentication tokens. For simple (non-JWT) tokens, a digest is stored in the replicated state,
+/// so these tokens work on every node and survive restarts.
 /// </summary>
 internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOptions options, TimeProvider time)
 {
     private const int CachedLengthMax = 1_024;
 
     /// <summary>
-    /// How long expired tokens are kept, so that a node with a slow clock does not mistake their removal for a logout.
+    /// How long a token stays in the store after it expires. Without this margin, a node whose clock is slow could find
+    /// a token missing that it still considers valid, and conclude that the user had logged out.
     /// </summary>
     private const long ClockSkewMaxMs = 60_000;
 
@@ -32,8 +33,8 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
     private long Now => time.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>
-    /// Extra lifetime that each token gets. Extending a token writes a log entry, and the slack limits that to once per
-    /// tenth of the TTL for a token in constant use.
+    /// Extra lifetime that each token gets beyond its TTL. Extending a token costs a log entry. With this extra time, a
+    /// token in constant use has to be extended only once per tenth of the TTL.
     /// </summary>
     private long SlackMs => _ttlMs / 10;
 
@@ -45,7 +46,8 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
             return null;
         }
 
-        // The randomized hash is compared first, so the time of the comparison reveals nothing about a cached token.
+        // Compare the hash codes before the strings, to prevent a timing attack. String hashes are randomized per
+        // process, so the time that the comparison takes reveals nothing about a cached token.
         var hash = header.GetHashCode(StringComparison.Ordinal);
         ref var slot = ref _cache[(uint)hash % _cache.Length];
         if (slot is { } cached && cached.Hash == hash && cached.Header == header)
@@ -91,7 +93,10 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
         return (result.Status, token);
     }
 
-    /// <summary>Empties the cache, whose principals would keep outdated auth states in memory.</summary>
+    /// <summary>
+    /// Empties the token cache. Cached principals refer to an auth state, and would keep outdated auth states in
+    /// memory.
+    /// </summary>
     public void ClearCache() => Array.Clear(_cache);
 
     public Task RevokeAsync(Principal principal, CancellationToken cancel) =>
@@ -125,7 +130,7 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
         }
         catch (KvorumException)
         {
-            // A later request tries again.
+            // Ignore the failure. A later request with this token tries to extend it again.
         }
     }
 

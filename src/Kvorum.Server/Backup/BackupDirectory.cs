@@ -8,8 +8,9 @@ namespace Kvorum.Server;
 internal sealed record BackupFile(string Name, DateTimeOffset Time, long Revision, long? SizeBytes = null);
 
 /// <summary>
-/// One node's backups, in a directory that other nodes may share. A file gets its final name only once it is verified,
-/// so the backup schedule needs no state besides the file names. Every method blocks on disk I/O.
+/// Manages one node's backup files, in a directory that other nodes may share. A file is renamed to its final name only
+/// after it has been verified. The file names therefore show which backups succeeded, and the backup schedule needs no
+/// other state. Every method blocks on disk I/O.
 /// </summary>
 internal sealed class BackupDirectory(ServerContext context, BackupSettings settings, IDisk disk)
 {
@@ -43,11 +44,12 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
     {
         if (!Directory.Exists(settings.Directory))
         {
-            disk.CreateDirectory(settings.Directory); // An existing one keeps its permissions.
+            // Only if missing, so that an existing directory keeps its permissions.
+            disk.CreateDirectory(settings.Directory);
         }
 
-        // If another cluster's backup already has this name, move the time in the name back. The earlier time is still
-        // true, because the backup holds all writes before it.
+        // If another cluster's backup already has this file name, use an earlier time in the name. The name stays
+        // accurate: it only promises that the backup holds all writes before that time.
         var backup = FileOf(time, snapshot.Revision);
         while (!IsOwn(backup.Name))
         {
@@ -72,8 +74,9 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
     }
 
     /// <summary>
-    /// Deletes surplus backups. Those with a higher revision than the newest are kept, because they hold data that this
-    /// node has lost, such as after a disk wipe.
+    /// Deletes old backups beyond the configured number. Backups with a higher revision than the one just taken
+    /// (<c>newest</c>) are never deleted. They hold data that this node has lost, for example because its disk was
+    /// wiped.
     /// </summary>
     public void Prune(BackupFile newest, Action onProgress, Action<string> onDeleted)
     {

@@ -7,14 +7,18 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Takes a backup whenever the last good one is older than the interval. Its failures never affect the node.
+/// Takes a backup whenever the last successful backup is older than the configured interval. A failed backup never
+/// affects the node.
 /// </summary>
 internal sealed class BackupSchedule(
     ServerContext context, BackupSettings settings, IDisk disk, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan RetryMin = TimeSpan.FromSeconds(5);
 
-    /// <summary>Limits the backoff, and how long a clock change or a suspended machine goes unnoticed.</summary>
+    /// <summary>
+    /// The longest wait between two checks of the schedule. It caps the backoff after failures, and the time that it
+    /// takes to notice a clock change or that the machine was suspended.
+    /// </summary>
     private static readonly TimeSpan WaitMax = TimeSpan.FromMinutes(15);
 
     private static readonly RangeQuery AnyKey = new(new byte[] { 0 }, default) { CountOnly = true };
@@ -100,8 +104,8 @@ internal sealed class BackupSchedule(
                 logger.BackupFailed(problem);
             }
 
-            // Retry quickly while waiting for a quorum, which is cheap. Otherwise back off, because an attempt may copy
-            // the whole store.
+            // Retry soon if the node could not serve the request, as when there is no quorum, because such an attempt
+            // is cheap. Back off after other failures, because each attempt may copy the whole store.
             _problem = problem;
             _backoff = e is KvorumException ? RetryMin : Min(2 * _backoff, WaitMax);
             return Min(_backoff, settings.Interval);
@@ -130,8 +134,8 @@ internal sealed class BackupSchedule(
         context.Budget.Overdraw(MemoryUse.Streams, memoryBytes);
         try
         {
-            // Write the snapshot to a scratch file first, so that a slow backup disk cannot keep a view of the storage
-            // engine open.
+            // Write the snapshot to a local scratch file first. If it went straight to a slow backup disk, the storage
+            // engine's read view would stay open for the whole copy.
             using var snapshot = await SnapshotService.TakeAsync(context, () => node.CaptureAsync(stop), logger, stop)
                 .ConfigureAwait(false);
             await _worker.RunAsync(onProgress => Save(snapshot, started, onProgress), stop).ConfigureAwait(false);

@@ -2,7 +2,7 @@ namespace Kvorum.Server;
 
 internal enum IdentityPhase
 {
-    /// <summary>The node is about to open its directory.</summary>
+    /// <summary>The node is about to open its data directory.</summary>
     Start,
 
     /// <summary>
@@ -18,7 +18,7 @@ internal enum IdentityVerdict
 {
     Serve,
 
-    /// <summary>Serve, and report the other node as a finding.</summary>
+    /// <summary>Keep serving, but report the conflict with the other node.</summary>
     Report,
 
     /// <summary>Keep running, and report that the other members have not been restored yet.</summary>
@@ -30,7 +30,9 @@ internal enum IdentityVerdict
     /// </summary>
     Pause,
 
-    /// <summary>Do not start, or stop: this member runs elsewhere.</summary>
+    /// <summary>
+    /// This node must not start, or must stop if it is running, because another process runs as the same member.
+    /// </summary>
     YieldToDuplicate,
 
     /// <summary>Do not start: the cluster that this node would replace is still running.</summary>
@@ -55,7 +57,9 @@ internal sealed record OwnIdentity(IdentityPhase Phase, ulong Cluster, ulong Nod
 
     public IReadOnlyList<ulong> Removed { get; init; } = [];
 
-    /// <summary>Whether its cluster was restored with several members and has never had a leader.</summary>
+    /// <summary>
+    /// Whether this node's cluster was restored from a backup with several members and has not had a leader since.
+    /// </summary>
     public bool IsUnused { get; init; }
 
     public bool IgnoresRunningCluster { get; init; }
@@ -69,23 +73,27 @@ internal sealed record OwnIdentity(IdentityPhase Phase, ulong Cluster, ulong Nod
     public bool IsAlone => Members is [var only] && only.Node == Node;
 
     /// <summary>
-    /// Whether this node may stop serving when a larger cluster lists it. Only a node that started empty and never had
-    /// another member may, because it looks like a cluster's first node whose disk was wiped.
+    /// Whether this node may stop serving if it finds a larger cluster that lists it as a member. This is allowed only
+    /// if the node started with an empty directory and has never had another member. Such a node may in fact be the
+    /// larger cluster's first node, restarted after its disk was wiped.
     /// </summary>
     public bool MayPause => IsFounder && IsAlone && Removed.Count == 0 && !IgnoresRunningCluster;
 }
 
-/// <summary>The node that responded at a contact's address.</summary>
+/// <summary>Describes the node that responded when this node probed the address of a <c>Contact</c>.</summary>
 internal sealed record Respondent(Contact Contact, ulong Cluster, ulong Node, ulong Incarnation, ProcessLine Process)
 {
-    /// <summary>Its cluster's members; null unless a linearizable read has shown that it has a leader.</summary>
+    /// <summary>
+    /// The members of the responding node's cluster. Null unless a linearizable read has shown that the cluster has a
+    /// leader.
+    /// </summary>
     public IReadOnlyList<ServerMember>? Members { get; init; }
 
     public bool HasLeader => Members is not null;
 
     /// <summary>
-    /// The node's name for messages. A node that connected to this one uninvited is known only by its id, until its
-    /// member list supplies the name.
+    /// The responding node's name, for use in messages. If the node is known only because it connected to this node,
+    /// its id serves as the name unless its member list supplies the real name.
     /// </summary>
     public string Name => Contact.Reason is ContactReason.Caller
         ? Members?.FirstOrDefault(member => member.Node == Node)?.Name ?? Contact.Name
@@ -105,27 +113,33 @@ internal static class IdentityRule
         /// <summary>Another member of this cluster.</summary>
         Peer,
 
-        /// <summary>This member, in another process.</summary>
+        /// <summary>The other node is a second process that runs as the same member as this node.</summary>
         Duplicate,
 
-        /// <summary>Another cluster, which has a member at this node's address.</summary>
+        /// <summary>
+        /// The other node belongs to a different cluster, which lists a member at this node's address.
+        /// </summary>
         Predecessor,
 
-        /// <summary>Another cluster, which claims to have replaced this one.</summary>
+        /// <summary>
+        /// The other node belongs to a different cluster, which claims to have replaced this node's cluster.
+        /// </summary>
         Successor,
 
-        /// <summary>A node that should be in this node's cluster, but runs in a separate one.</summary>
+        /// <summary>The other node should be in this node's cluster, but runs in a separate cluster.</summary>
         Separate,
 
         /// <summary>
-        /// A cluster with the same id that lists this node, although this node considers itself the only member.
+        /// The other node belongs to a cluster with the same id that lists this node as a member, although this node
+        /// considers itself the only member of its cluster.
         /// </summary>
         LargerCluster,
     }
 
     /// <summary>Decides what this node must do about one node that responded to a probe.</summary>
     /// <param name="all">
-    /// All nodes that responded. If one claims to have replaced this cluster, they include this cluster's members.
+    /// All nodes that responded. If any node claims that its cluster has replaced this cluster, the list also includes
+    /// the responding members of this cluster.
     /// </param>
     public static IdentityVerdict Decide(OwnIdentity own, Respondent other, IReadOnlyList<Respondent> all) =>
         (own.Phase, RelationOf(own, other), other.HasLeader) switch
@@ -136,8 +150,9 @@ internal static class IdentityRule
             (IdentityPhase.FirstStart, _, _) when own.IgnoresRunningCluster || own.IsUnused => IdentityVerdict.Serve,
             (IdentityPhase.FirstStart, Relation.Predecessor, true) => IdentityVerdict.YieldToPredecessor,
 
-            // Keep refusing to start if that cluster caused a refusal before, even if it has no leader now. Otherwise a
-            // supervisor that keeps restarting this node would succeed during an election there.
+            // Refuse to start if the other cluster has already prevented an earlier start, even if it has no leader at
+            // the moment. Otherwise a supervisor that keeps restarting this node would eventually succeed while the
+            // other cluster is holding an election.
             (IdentityPhase.FirstStart, _, false) when own.Process.SplitClusters.Contains(other.Cluster) =>
                 IdentityVerdict.YieldToPredecessor,
             (not IdentityPhase.Running, _, _) => IdentityVerdict.Serve,
@@ -152,8 +167,8 @@ internal static class IdentityRule
         };
 
     /// <summary>
-    /// Whether the verdict can depend on whether the other node has a leader. The probe checks that only if necessary,
-    /// because it can take a whole request timeout.
+    /// Whether the verdict can depend on whether the other node has a leader. The probe finds out about the leader only
+    /// if this returns true, because doing so can take a whole request timeout.
     /// </summary>
     public static bool NeedsLeaderOf(OwnIdentity own, Respondent other) => own.Phase switch
     {
@@ -164,13 +179,14 @@ internal static class IdentityRule
 
     /// <summary>Returns the addresses that a running node probes in one round.</summary>
     /// <param name="refusals">
-    /// The addresses that refused peer handshakes have revealed since the previous round.
+    /// The addresses that this node has learned from rejected peer handshakes since the previous round.
     /// </param>
     public static IEnumerable<Contact> ContactsOf(
         OwnIdentity own, ServerOptions options, MemberMetadata metadata, IReadOnlyList<Contact> refusals)
     {
-        // Probe the members of the cluster from which this node's data came only if this node has the address of one of
-        // them. A copy at a new address is unrelated to its source.
+        // If this node's data was restored or copied from another cluster, probe that cluster's members only if this
+        // node uses the address of one of them. A copy that runs at a new address does not conflict with the source
+        // cluster.
         var former = metadata.FormerMembers ?? [];
         var isInPlace = former.Any(member => MemberUrl.IsSameAddress(member.PeerUrl, own.Address));
         var absent = options.InitialCluster.Where(one => IsAbsent(one.PeerUrl))
@@ -188,10 +204,11 @@ internal static class IdentityRule
     }
 
     /// <summary>
-    /// Whether this cluster has stayed in service, so that it must not stop for a cluster that claims to replace it.
-    /// That holds if a member has already recorded the split, or if some member's process has had a leader since it
-    /// started and a leader or a majority is still present. A leader alone is not enough, because replaced members that
-    /// all restart together can also elect one.
+    /// Whether this cluster has stayed in service, in which case it must not stop when another cluster claims to have
+    /// replaced it. This is true if a member has already recorded that both clusters run side by side. It is also true
+    /// if some member's process has seen a working cluster since it started, and this cluster still has a leader or a
+    /// reachable majority. Having a leader is not enough by itself, because the members of a replaced cluster can also
+    /// elect a leader if they all restart together.
     /// </summary>
     private static bool HasKeptWorking(OwnIdentity own, Respondent successor, IReadOnlyList<Respondent> all)
     {
@@ -231,8 +248,8 @@ internal static class IdentityRule
     }
 
     /// <summary>
-    /// Classifies another node that has this cluster's id. The id is derived from the settings, so the node may still
-    /// belong to a separate cluster.
+    /// Determines how this node is related to another node with the same cluster id. Cluster ids are derived from the
+    /// configuration, so the other node may still belong to a separate cluster.
     /// </summary>
     private static Relation RelationWithinClusterId(OwnIdentity own, Respondent other)
     {
@@ -245,12 +262,14 @@ internal static class IdentityRule
             ContactReason.Removal => Relation.Separate,
             ContactReason.ForeignDirectory => own.HasLeader ? Relation.Separate : Relation.Unrelated,
 
-            // A node that refuses this one as unknown may merely lag behind a membership change. It is separate only if
-            // its member list, which is read linearizably, also omits this node.
+            // The other node rejected this node as unknown, but it may simply not have applied a recent membership
+            // change yet. Treat it as part of a separate cluster only if its member list, which was read linearizably,
+            // also omits this node.
             ContactReason.Stranger when own.HasLeader && !listsOwnId => Relation.Separate,
 
-            // Once paused, stay paused while any member of the larger cluster responds, even without a member list.
-            // Otherwise an election in that cluster would end the pause.
+            // If this node has already paused because of a larger cluster, stay paused while any member of that cluster
+            // responds, even if it cannot supply a member list. Otherwise an election in that cluster would end the
+            // pause.
             ContactReason.Caller when own.IsAlone =>
                 own.IsPaused || listsOwnId || listsOwnAddress ? Relation.LargerCluster : Relation.Separate,
             _ => Relation.Peer,

@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// For a node that was added before its first start: reads the membership from the configured peer URLs, to learn the
-/// cluster's id and its own.
+/// Reads the membership from the configured peer URLs, to learn the cluster's id and this node's id. It is used by a
+/// node that was added to the cluster before its first start.
 /// </summary>
 internal sealed class MembershipDiscovery(ServerOptions options, ServerTls tls, ILogger logger, TimeProvider time)
 {

@@ -5,11 +5,13 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Publishes the new peer URL of a node that moved and has no leader, through another member's client port.
+/// Publishes this node's new peer URL if its address has changed and it cannot find a leader. The update is sent to
+/// another member's client port.
 /// </summary>
 /// <remarks>
-/// This is needed only with peers of releases 0.1 and 0.2; later releases reach a moved node over a reverse connection.
-/// Release 0.2 learns the new URL from pre-vote requests, but a learner sends none, and 0.1 ignores them while it has a
+/// This is needed only if some peers run release 0.1 or 0.2. Later releases can send to the moved node over a
+/// connection that the moved node opens for them (a reverse connection). Release 0.2 learns the new URL from the node's
+/// pre-vote requests, but a learner sends no such requests. Release 0.1 ignores pre-vote requests while it has a
 /// leader.
 /// </remarks>
 internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer, ILogger logger)

@@ -4,8 +4,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// Adds the node's metrics to its event recording once a second (docs/formats.md, "metrics"), from the same counters as
-/// /metrics. Counters are written as totals, from which readers compute rates.
+/// Once a second, appends the node's metrics to its recording of events (docs/formats.md, "metrics"). The values come
+/// from the same counters as /metrics. Counters are written as running totals, from which readers compute rates.
 /// </summary>
 internal sealed class MetricsRecorder(ServerContext context, StatusSources sources)
 {

@@ -49,8 +49,8 @@ internal static class PrefixedRequest
     }
 
     /// <summary>
-    /// Returns the raw target after the prefix; null if it does not start with the literal prefix, because of dot
-    /// segments or percent-encoding.
+    /// Returns the part of the raw request target that follows the prefix. Returns null if the raw target does not
+    /// literally start with the prefix, which can happen if it contains dot segments or percent-encoding.
     /// </summary>
     private static string? Below(string rawTarget, string prefix)
     {

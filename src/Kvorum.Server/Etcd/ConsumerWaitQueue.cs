@@ -14,12 +14,12 @@ internal sealed class ConsumerWaitQueue<T>(long fromRevision, Action<T> wake)
     private readonly SortedDictionary<(long From, long Serial), T> _waiting = [];
 
     /// <summary>
-    /// The available items, by the key of their reservation. An item is kept only while some waiting consumer has not
-    /// seen it.
+    /// The items that are available to consumers, indexed by the marker key that a consumer would write to reserve each
+    /// one. An item stays here only while at least one waiting consumer has not seen it.
     /// </summary>
     private readonly Dictionary<Bytes, (long Revision, int Woken)> _free = [];
 
-    /// <summary>Items that became free before this revision may be missing from <see cref="_free"/>.</summary>
+    /// <summary>Items that became available before this revision may be missing from <see cref="_free"/>.</summary>
     private long _knownFrom = fromRevision;
 
     private long _serial;
@@ -30,7 +30,8 @@ internal sealed class ConsumerWaitQueue<T>(long fromRevision, Action<T> wake)
 
     /// <summary>Adds a waiting consumer, or wakes it at once if it may have missed an available item.</summary>
     /// <param name="from">
-    /// The first revision that the consumer has not seen. It found no available item before that.
+    /// The first revision that the consumer has not seen. At the preceding revision, the consumer found no available
+    /// item.
     /// </param>
     /// <returns>The consumer's position, to pass to <see cref="Leave"/>.</returns>
     public (long From, long Serial) Join(T consumer, long from)
@@ -68,8 +69,8 @@ internal sealed class ConsumerWaitQueue<T>(long fromRevision, Action<T> wake)
     }
 
     /// <summary>
-    /// Doubles the number of woken consumers for each item that is still free, because those woken earlier may have
-    /// disconnected.
+    /// For each item that is still available, wakes as many more consumers as have been woken for it so far. The
+    /// consumers that were woken earlier may have disconnected without taking the item.
     /// </summary>
     public void WakeMore() => Wake(static woken => woken);
 

@@ -67,8 +67,8 @@ internal static class EtcdMapping
     }
 
     /// <summary>
-    /// Whether a transaction can be served by a local read: it has at least one range, and nothing but serializable
-    /// ranges.
+    /// Whether a transaction can be served by a local read. It must contain at least one range request, and all of its
+    /// operations, including those of nested transactions, must be serializable range requests.
     /// </summary>
     public static bool IsSerializable(V3.TxnRequest request)
     {

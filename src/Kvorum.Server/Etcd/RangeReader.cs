@@ -3,9 +3,9 @@ using Kvorum.Kv;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Reads a range in steps, all at one revision. It keeps its first view (snapshot) of the engine for a few seconds, so
-/// that a compaction cannot fail the read of a fast client. After that, each step opens its own view, so that a slow
-/// client cannot keep old history from being freed.
+/// Reads a key range in several parts, all at the same revision. For the first few seconds it keeps one view (snapshot)
+/// of the engine open, so that a compaction cannot make a fast client's read fail. After that it opens a new view for
+/// each part, so that a slow client cannot prevent old history from being freed.
 /// </summary>
 internal sealed class RangeReader : IDisposable
 {
@@ -55,8 +55,8 @@ internal sealed class RangeReader : IDisposable
     }
 
     /// <summary>
-    /// Starts the timer that releases the first view. Called before waiting for the client, so a small response, which
-    /// never waits, needs no timer.
+    /// Starts the timer that releases the initial view of the engine after <c>HoldMax</c>. Call it before waiting for
+    /// the client to read. A small response never has to wait, and so avoids the cost of a timer.
     /// </summary>
     public void LimitHold() =>
         _timer ??= _time.CreateTimer(_ => Release(), null, HoldMax, Timeout.InfiniteTimeSpan);

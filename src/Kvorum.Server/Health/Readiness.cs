@@ -107,8 +107,9 @@ internal sealed class Readiness(ServerContext context)
     }
 
     /// <summary>
-    /// Checks that authentication is on, if this node is configured with a root password and so enables it itself.
-    /// Other nodes omit the check, because they must be ready before an operator can reach them to enable it.
+    /// Checks that authentication is enabled, if this node is configured with a root password and therefore enables
+    /// authentication itself. A node without a root password skips this check, because it must become ready before an
+    /// operator can connect and enable authentication.
     /// </summary>
     private HealthCheck[] OwnAuth() => context.Options.Auth.RootPassword is null
         ? []

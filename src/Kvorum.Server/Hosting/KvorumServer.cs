@@ -62,7 +62,9 @@ public sealed partial class KvorumServer : IAsyncDisposable
 
     internal PeerTransport Transport => _host.Transport;
 
-    /// <summary>The shared server state, for code that serves clients from another host.</summary>
+    /// <summary>
+    /// The server's shared state, for code that serves this node's clients through another ASP.NET Core host.
+    /// </summary>
     internal ServerContext Context => _context;
 
     /// <summary>
@@ -107,8 +109,8 @@ public sealed partial class KvorumServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// With --auto-join, waits until a cluster with a quorum responds, and returns whether this node's data is
-    /// obsolete. Without that flag, returns false.
+    /// Whether this node's data is obsolete. With --auto-join, it waits for a response from a cluster that has a quorum
+    /// before it decides. Without that flag, it returns false.
     /// </summary>
     internal async Task<bool> IsObsoleteAsync(CancellationToken cancel)
     {
@@ -152,8 +154,8 @@ public sealed partial class KvorumServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops the node if a security job keeps failing, because it would otherwise serve clients whose access was
-    /// revoked.
+    /// Stops the node if a security-related background job (monitoring auth changes or reloading certificates) keeps
+    /// failing. The node would otherwise go on serving clients whose access has been revoked.
     /// </summary>
     private void StopIfUnsafe(Job job, Exception error)
     {

@@ -8,8 +8,8 @@ namespace Kvorum.Server;
 internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
 {
     /// <summary>
-    /// The connection limit of a monitoring URL. Anyone can connect there without credentials, so such connections must
-    /// not be able to exhaust the limit that clients share.
+    /// The maximum number of connections to a monitoring URL. Anyone can connect to such a URL without credentials, so
+    /// these connections must not be able to use up the connection limit that clients share.
     /// </summary>
     public const int MonitoringConnectionsMax = 64;
 

@@ -9,7 +9,7 @@ internal static class ProblemWriter
 {
     public const string ContentType = "application/problem+json";
 
-    /// <summary>Seconds after which a transient failure is worth another try.</summary>
+    /// <summary>The value of the Retry-After header for a transient failure, in seconds.</summary>
     private const string RetryAfterSeconds = "1";
 
     /// <summary>Stops browsers from interpreting a stored value as a page or script.</summary>
@@ -40,7 +40,8 @@ internal static class ProblemWriter
     };
 
     /// <summary>
-    /// Returns the message to show to a client. It omits the reason for a stop, which may contain file paths.
+    /// Returns the error message to show to a client. If the node has stopped, the message omits the cause, which may
+    /// contain file paths.
     /// </summary>
     public static string DetailOf(KvorumException failure) =>
         failure is NodeStoppedException ? "The node has stopped; use another node." : failure.Message;
@@ -116,8 +117,8 @@ internal static class ProblemWriter
             return;
         }
 
-        // Detach the request from the memory budget. Its reservation is already released, and an error response must
-        // not be rejected for lack of memory.
+        // Exempt the error response from the memory budget, so that it cannot be rejected for lack of memory. The
+        // request's own reservation has already been released.
         http.Features.Set<RequestMemory>(null);
         response.Clear();
         ForbidSniffing(response);

@@ -5,12 +5,12 @@ namespace Kvorum.Server.Lab;
 /// <summary>The type of target that a fault applies to.</summary>
 internal enum FaultTarget
 {
-    /// <summary>The one-way links from one set of nodes to another.</summary>
+    /// <summary>The fault applies to the one-way network links from one set of nodes to another.</summary>
     Links = 0,
 
     Nodes = 1,
 
-    /// <summary>The links between groups of nodes, in both directions.</summary>
+    /// <summary>The fault applies to the network links between groups of nodes, in both directions.</summary>
     Groups = 2,
 }
 
@@ -67,7 +67,8 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
     public static readonly FaultKind FullDisk = new("full-disk", FaultTarget.Nodes, "fills the disk of {0}");
 
     /// <summary>
-    /// Changes the speed of a node's clock. The factor is at most 3, because a node counts at most three ticks at once.
+    /// Changes the speed of a node's clock by a factor. The factor is limited to 3, because a node processes at most
+    /// three Raft ticks each time it checks the clock.
     /// </summary>
     public static readonly FaultKind Clock = new(
         "clock", FaultTarget.Nodes, "runs the election clock of {0} {1} times as fast",
@@ -77,7 +78,8 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
     public static readonly FaultKind Stop = new("stop", FaultTarget.Nodes, "stops {0}");
 
     /// <summary>
-    /// Suspends a node's process. Like <see cref="Kill"/>, it is carried out by the <see cref="ProcessOwner"/>.
+    /// Suspends a node's process. Like <see cref="Kill"/>, this fault is carried out by the supervisor of the node
+    /// processes (<see cref="ProcessOwner"/>).
     /// </summary>
     public static readonly FaultKind Pause = new("pause", FaultTarget.Nodes, "pauses {0}");
 

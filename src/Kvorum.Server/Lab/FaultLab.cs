@@ -116,7 +116,8 @@ internal sealed class FaultLab : IDisposable
         NodeOf(name) is { } node ? Context.Members.ClientUrlOf(node, request) : null;
 
     /// <summary>
-    /// Ends the matching faults, and asks the process owner to resume or restart the nodes that they paused or killed.
+    /// Ends the matching faults. If they paused or killed any nodes, asks the supervisor of the node processes
+    /// (<c>ProcessOwner</c>) to resume or restart those nodes.
     /// </summary>
     public async Task<(IReadOnlyList<Fault> Ended, NodeView[] Others)> EndAsync(Func<Fault, bool> applies)
     {
@@ -156,13 +157,14 @@ internal sealed class FaultLab : IDisposable
         }
         catch (TimeoutException)
         {
-            // A large data directory takes longer to open. The status shows when it is ready.
+            // Stop waiting: a node with a large data directory can take longer to start. Its status shows when it is
+            // ready.
         }
     }
 
     /// <summary>
-    /// Starts an election by expiring this node's election timer. If the node is the leader or is stopped, it returns
-    /// false, and <paramref name="role"/> says which.
+    /// Starts an election by making this node's election timer expire. Returns false if the node is the leader or is
+    /// stopped; <paramref name="role"/> then describes which of the two applies.
     /// </summary>
     public bool Campaign(bool skipsPreVote, out string role)
     {
@@ -177,7 +179,9 @@ internal sealed class FaultLab : IDisposable
         return true;
     }
 
-    /// <summary>Whether to log another node's rejection. False for a recent repeat of the same reason.</summary>
+    /// <summary>
+    /// Whether to log that another node rejected a fault update. False if the same reason was logged recently.
+    /// </summary>
     public bool IsWorthLogging(string reason) => _refusals.IsWorthLogging(reason);
 
     /// <summary>Returns the combined effect of the active faults on messages to and from a peer.</summary>
@@ -256,8 +260,8 @@ internal sealed class FaultLab : IDisposable
     }
 
     /// <summary>
-    /// Restarts the nodes that the ended faults killed. A node that responds has already been restarted, and is
-    /// skipped.
+    /// Restarts the nodes that were killed by the faults in <c>ended</c>. Nodes that respond are skipped, because they
+    /// have already been restarted.
     /// </summary>
     private void UndoKills(IEnumerable<Fault> ended, NodeView[] others)
     {
@@ -269,7 +273,8 @@ internal sealed class FaultLab : IDisposable
     }
 
     /// <summary>
-    /// Undoes expired pauses and kills. Every node asks the process owner, which ignores the duplicates.
+    /// Resumes or restarts the nodes whose pause or kill faults have expired. Every node sends this request to the
+    /// supervisor of the node processes (<c>ProcessOwner</c>), which ignores the duplicates.
     /// </summary>
     private async Task OnExpiredAsync(IReadOnlyList<Fault> expired)
     {
@@ -297,7 +302,8 @@ internal sealed class FaultLab : IDisposable
             _recorder.RecordLost(peer, Name, from);
         }
 
-        // This node is running, so any old kill or pause of it is over.
+        // This node is evidently running, so end any kill or pause fault for this node that started more than
+        // ProcessTime ago.
         var before = _time.GetUtcNow() - LabLimits.ProcessTime;
         if (OfThisNode().Any(IsOver))
         {

@@ -158,8 +158,8 @@ internal sealed class FaultyLink : IDisposable
     }
 
     /// <summary>
-    /// Returns when a queued message is due. It uses the current rule, so ending a delay fault releases the queued
-    /// messages at once.
+    /// Returns the time at which a queued message should be sent. It uses the delay that is in force now, so the queued
+    /// messages are sent immediately when a delay fault ends.
     /// </summary>
     private long DueAt(long leftAt) => _rule.IsAtOnce
         ? 0

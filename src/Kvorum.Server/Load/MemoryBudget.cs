@@ -7,9 +7,10 @@ namespace Kvorum.Server;
 /// is allocated. One per server; thread-safe, and lock-free while no request waits.
 /// </summary>
 /// <remarks>
-/// A reservation that fits its pool is granted. If it does not fit, it is granted from a reserve to a user who holds
-/// less than half as much as another, and to root while root holds little. Otherwise a large body or response waits in
-/// a fair queue, and anything else is refused.
+/// A reservation is granted if its pool has enough free memory. If not, it may still be granted from a separate reserve
+/// in two cases: the user holds less than half as much memory as some other user, or the user is root and holds little
+/// memory. In all other cases, a reservation for a large request body or response waits in a fair queue, and any other
+/// reservation is refused.
 /// </remarks>
 internal sealed class MemoryBudget
 {
@@ -55,15 +56,22 @@ internal sealed class MemoryBudget
 
     public TimeProvider Time { get; }
 
-    /// <summary>The size of each pool's reserve. Each kind of request is also guaranteed this much.</summary>
+    /// <summary>
+    /// The size of the reserve that each pool has in addition to its limit. It is also the amount of memory that is
+    /// guaranteed to each kind of request (<c>MemoryUse</c>).
+    /// </summary>
     public long ReserveBytes => BytesMax / 8;
 
     /// <summary>
-    /// The largest single reservation. Its minimum fits a REST page made entirely of escaped characters.
+    /// The size limit of a single reservation. It is never less than 20 MiB, which fits a page of REST results in which
+    /// every character has to be escaped.
     /// </summary>
     public long ReservationBytesMax => Math.Max((long)(1.5 * BytesMax), 20 << 20);
 
-    /// <summary>The HTTP/2 stream window: how much of its body a request can send while it waits.</summary>
+    /// <summary>
+    /// The HTTP/2 flow-control window of a stream. It limits how much of a request body a client can send while the
+    /// request waits for memory.
+    /// </summary>
     public int StreamWindowBytes => (int)Math.Clamp(BytesMax / 512, 128 << 10, 768 << 10);
 
     public int Waiters => _bodies.Count + _responses.Count;
@@ -71,29 +79,40 @@ internal sealed class MemoryBudget
     /// <summary>The part of <see cref="MemoryUse.Waiting"/> that is in the web server's buffers.</summary>
     public long WaitingBodyBytes => Volatile.Read(ref _waitingBodyBytes);
 
-    /// <summary>Whether memory is or will soon be short, in which case slow clients are disconnected.</summary>
+    /// <summary>
+    /// Whether memory is running low or has run out. While this is true, slow clients are disconnected.
+    /// </summary>
     public bool IsScarce => Waiters > 0 || BytesOf(Pool.Requests) > LimitOf(Pool.Requests) / 2
         || BytesOf(MemoryUse.Bodies) > BytesMax / 4 || BytesOf(MemoryUse.Responses) > _responseBytesMax / 2;
 
-    /// <summary>The memory that is used by neither history nor the connection pool.</summary>
+    /// <summary>
+    /// The memory available to clients at present, minus what the connection pool uses. It excludes memory that MVCC
+    /// history occupies.
+    /// </summary>
     public long FreeBytes => _size.FreeBytes - BytesOf(Pool.Connections);
 
     /// <summary>
-    /// The extra memory that requests, and separately buffers, may use in a burst. It is only part of the free memory,
-    /// because Kestrel then keeps the finished streams, which take about as much as the connections.
+    /// The extra memory that requests may use during a burst. The web server's buffers may use the same amount again.
+    /// This is only a fraction of the free memory, because after a burst Kestrel keeps the finished HTTP/2 streams for
+    /// reuse, and those take about as much memory as the connections themselves.
     /// </summary>
     public long BurstBytes => Math.Max(0, FreeBytes - BytesOf(Pool.Connections) - BytesMax) / 4;
 
-    /// <summary>The memory left for requests when the connection pool is full.</summary>
+    /// <summary>
+    /// The memory that is still available for requests even when connections have used up their whole pool.
+    /// </summary>
     public long RequestBytesMin => BytesMax / 4;
 
     /// <summary>
-    /// Whether admitted connections need memory that MVCC history still occupies, so that history must be trimmed
-    /// first.
+    /// Whether accepted connections need memory that MVCC history still occupies. If so, old history must be discarded
+    /// before that memory is allocated.
     /// </summary>
     public bool AwaitsHistory => _size.SpareBytes > _size.FreeBytes && FreeBytes < BytesMax;
 
-    /// <summary>Whether clients hold so little that resizing the pools could not delay or reject them.</summary>
+    /// <summary>
+    /// Whether clients hold so little memory that resizing the pools could not cause any request to be delayed or
+    /// rejected.
+    /// </summary>
     private bool IsIdle => BytesOf(Pool.Connections) + BytesOf(Pool.Requests) < ReserveBytes && !AwaitsHistory;
 
     public long BytesOf(MemoryUse use) => Volatile.Read(ref _bytes[(int)use]);
@@ -104,8 +123,8 @@ internal sealed class MemoryBudget
             + BytesOf(MemoryUse.Bodies) + BytesOf(MemoryUse.Responses) + BytesOf(MemoryUse.Waiting);
 
     /// <summary>
-    /// A pool's current limit. Short-lived requests do not reduce the connection pool, because clients treat a rejected
-    /// stream as final.
+    /// Returns a pool's current limit in bytes. Memory used by short-lived requests does not lower the limit of the
+    /// connection pool, because clients do not retry a stream that was rejected.
     /// </summary>
     public long LimitOf(Pool pool) => pool is Pool.Connections
         ? _size.SpareBytes - RequestBytesMin - ReserveBytes
@@ -113,10 +132,12 @@ internal sealed class MemoryBudget
 
     public long RefusalsOf(MemoryUse use) => Volatile.Read(ref _refusals[(int)use]);
 
-    /// <summary>Resizes the pools to the memory that the node's state leaves for clients.</summary>
-    /// <param name="spareBytes">The memory available once optional history is trimmed.</param>
-    /// <param name="freeBytes">The memory available now.</param>
-    /// <param name="bufferBytes">The web server's buffers that no reservation covers.</param>
+    /// <summary>Resizes the pools to fit the memory that remains for clients after the node's stored data.</summary>
+    /// <param name="spareBytes">
+    /// The memory that would be available if all old revisions that need not be retained were discarded.
+    /// </param>
+    /// <param name="freeBytes">The memory that is available now.</param>
+    /// <param name="bufferBytes">The bytes in the web server's buffers that are not covered by any reservation.</param>
     public void Resize(long spareBytes, long freeBytes, long bufferBytes)
     {
         var former = _size;
@@ -127,20 +148,22 @@ internal sealed class MemoryBudget
     }
 
     /// <summary>
-    /// Completes once clients hold enough memory for the pools' size to matter. One caller at a time.
+    /// Completes when clients hold so much memory that the pools' limits could affect them. Only one caller may wait at
+    /// a time.
     /// </summary>
     public Task WaitForDemandAsync()
     {
         TaskCompletionSource demand = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        // The exchange is a full memory barrier: a concurrent reservation either sees the new task or is seen by the
-        // check below.
+        // The exchange is a full memory barrier, which prevents a lost signal. Either a concurrent reservation sees the
+        // new task, or SignalDemand below sees that reservation.
         Interlocked.Exchange(ref _demand, demand);
         SignalDemand();
         return demand.Task;
     }
 
     /// <param name="heldBytes">
-    /// The bytes that the caller already holds for this use. Only a caller that holds some may bypass the queue.
+    /// The bytes that the caller has already reserved for this use. A caller may go ahead of the queue of waiting
+    /// reservations only if this is not zero.
     /// </param>
     public bool TryReserve(MemoryUse use, long bytes, Tenant tenant, long heldBytes = 0) =>
         TryTake(use, bytes, tenant, heldBytes, isFirst: heldBytes > 0 || QueueOf(use) is not { Count: > 0 });
@@ -166,7 +189,9 @@ internal sealed class MemoryBudget
             queue.Add(tenant, waiter);
         }
 
-        Interlocked.MemoryBarrier(); // A concurrent release either sees this waiter, or is seen by Grant.
+        // This barrier prevents a lost wake-up: either a concurrent Release sees the new waiter, or Grant below sees
+        // the released memory.
+        Interlocked.MemoryBarrier();
         Grant();
         Shortages.CountWait(LoadResource.Requests, tenant.Name);
         await waiter.Value.Task.WaitAsync(waitMax, Time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -186,7 +211,8 @@ internal sealed class MemoryBudget
     }
 
     /// <summary>
-    /// Waits until history has released the memory for a reservation in the connection pool. Call it before allocating.
+    /// Waits until enough MVCC history has been discarded to free memory for the connection pool. Call it before
+    /// allocating memory that is charged to that pool.
     /// </summary>
     /// <returns>False on timeout.</returns>
     public async ValueTask<bool> WaitForHistoryAsync(Tenant tenant, TimeSpan waitMax, CancellationToken cancel)
@@ -198,7 +224,10 @@ internal sealed class MemoryBudget
 
         Shortages.CountWait(LoadResource.Connections, tenant.Name);
         var start = Time.GetTimestamp();
-        var size = _size; // Read before the check, so that a resize in between ends the wait.
+
+        // Read _size before checking AwaitsHistory, so that a resize between the check and the wait still ends the
+        // wait.
+        var size = _size;
         while (AwaitsHistory && waitMax - Time.GetElapsedTime(start) is { Ticks: > 0 } left)
         {
             await size.Replaced.Task.WaitAsync(left, Time, cancel)
@@ -253,19 +282,21 @@ internal sealed class MemoryBudget
             return false;
         }
 
-        // The node closes connections only once the pool exceeds its limit by ReserveBytes. Allow twice that, so that
-        // this user can be admitted while others' connections are closed.
+        // The node starts to close connections only once the pool exceeds its limit by ReserveBytes. Make the
+        // connection pool's reserve twice that size, so that this user can be admitted while other users' connections
+        // are being closed.
         var reserve = pool is Pool.Connections ? 2 * ReserveBytes : ReserveBytes;
         var most = 3 * held > used ? 0 : Tenants.MostHeldOf(pool, used);
         var isOwed = most > 2 * held || (pool is Pool.Connections && Tenants.Anonymous.BytesOf(pool) > ReserveBytes);
 
-        // Start the reserve above the largest user's memory if that exceeds the limit. A single very large response can
-        // exceed the pool, and must not block all other users.
+        // If one user alone holds more than the pool's limit, count the reserve from that user's amount instead of from
+        // the limit. A single very large response can exceed the pool, and must not block all other users.
         return isOwed && used < Math.Max(LimitOf(pool), most) + reserve;
     }
 
     /// <summary>
-    /// The limit of the request pool. Waiting requests do not grow, so they may also use the rest of the free memory.
+    /// Returns the limit of the request pool. Requests that are only waiting for memory do not allocate any more, so
+    /// they may also use the free memory beyond the usual limit.
     /// </summary>
     private long RequestBytesMax(long waitingBytes) => Math.Clamp(
         FreeBytes - _size.BufferBytes, RequestBytesMin, BytesMax + BurstBytes + Math.Min(waitingBytes, 3 * BurstBytes));
@@ -306,15 +337,17 @@ internal sealed class MemoryBudget
 
     private bool Fits(MemoryUse use, long usedBytes, long bytes, long heldBytes)
     {
-        // Each kind of request has a guaranteed share, so none starves, and an outsized body or response can be served
-        // alone.
-        var ownBytes = use is MemoryUse.Responses ? _responseBytesMax / 6 : ReserveBytes; // Equal by default.
+        // Each kind of request may always reserve memory while it uses less than its guaranteed share. No kind can then
+        // be starved, and even a body or response that exceeds the limits can be served on its own.
+        // With the default limit for responses, the two alternatives are equal.
+        var ownBytes = use is MemoryUse.Responses ? _responseBytesMax / 6 : ReserveBytes;
         if (usedBytes - heldBytes < ownBytes && use is not (MemoryUse.Connections or MemoryUse.Streams))
         {
             return true;
         }
 
-        // Large payloads have lower limits: more at once would not be faster, and small requests need space too.
+        // Large bodies and responses have lower limits than the pool as a whole. Handling more of them at once would
+        // not be faster, and small requests need memory too.
         var total = BytesOf(use.Pool()) + bytes;
         var limit = LimitOf(use.Pool());
         return use switch

@@ -4,14 +4,21 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>Counts waits and refusals by resource, and logs them by resource and user. Thread-safe.</summary>
+/// <summary>
+/// Counts the requests that had to wait or were refused because a resource was scarce. It keeps totals per resource,
+/// and logs per resource and user. Thread-safe.
+/// </summary>
 internal sealed partial class Shortages(ILogger logger, TimeProvider time)
 {
-    /// <summary>The maximum resource and user pairs that are tracked. Further ones are only counted.</summary>
+    /// <summary>
+    /// The maximum number of (resource, user) pairs that are tracked individually. Waits and refusals for any further
+    /// pair are only added to the totals.
+    /// </summary>
     private const int RecentMax = 100;
 
     /// <summary>
-    /// How long a kind of wait or refusal stays in the recent list, and the minimum interval between its log lines.
+    /// How long a wait or refusal stays in the list of recent shortages. It is also the minimum interval between two
+    /// log lines about the same kind of shortage.
     /// </summary>
     private static readonly TimeSpan RecentTime = TimeSpan.FromMinutes(1);
 
@@ -32,7 +39,10 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
         Record(new Kind(resource, user, IsRefusal: false, Quota: null), quota: null);
     }
 
-    /// <summary>Counts a refusal under the quota or the cause that its exception names.</summary>
+    /// <summary>
+    /// Counts a refused request. If the exception identifies an exceeded quota or a cause of overload, the refusal is
+    /// recorded under that quota or cause.
+    /// </summary>
     public void CountRefusal(LoadResource resource, string user, Exception? failure) => CountRefusal(
         resource, user, (failure as QuotaExceededException)?.Excess, (failure as OverloadedException)?.Cause);
 
@@ -56,7 +66,7 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
                 _recent.Remove(kind);
                 if (entry.Count > entry.LoggedCount)
                 {
-                    Log(kind, Describe(kind, entry)); // Log the burst's final count.
+                    Log(kind, Describe(kind, entry)); // Log the occurrences since the last log line.
                 }
             }
 
@@ -127,7 +137,9 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
 
     private sealed class Entry
     {
-        /// <summary>The occurrences since the last pause of a minute.</summary>
+        /// <summary>
+        /// The number of occurrences in the current burst. A burst ends after a minute without any occurrence.
+        /// </summary>
         public long Count { get; set; }
 
         public long LastAt { get; set; }

@@ -4,8 +4,8 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Tracks each user's requests and resources on this node. It has one row per existing user who has made a request, so
-/// the limit on users bounds it. Thread-safe; requests take no lock.
+/// Tracks each user's requests and resource usage on this node. It has one record for each existing user who has made a
+/// request, so its size is bounded by the maximum number of users. Thread-safe; requests take no lock.
 /// </summary>
 internal sealed class TenantLedger
 {
@@ -29,7 +29,10 @@ internal sealed class TenantLedger
     /// <summary>Callers without valid credentials, and all callers while authentication is off.</summary>
     public Tenant Anonymous { get; }
 
-    /// <summary>The tenant for requests from the cluster's other nodes. The list of users' loads omits it.</summary>
+    /// <summary>
+    /// The tenant to which requests from the cluster's other nodes are charged. It is not included in the result of
+    /// <c>Load</c>.
+    /// </summary>
     public Tenant Members { get; }
 
     public Tenant Of(AuthUser user) => _users.GetOrAdd(
@@ -69,7 +72,10 @@ internal sealed class TenantLedger
         return Math.Max(most, others);
     }
 
-    /// <summary>Samples the request counters when due. It is called more than once a second.</summary>
+    /// <summary>
+    /// Samples the request counters if <c>SampleInterval</c> has passed since the last sample. Called more than once a
+    /// second.
+    /// </summary>
     public void Tick()
     {
         lock (_lock)
@@ -88,7 +94,10 @@ internal sealed class TenantLedger
         }
     }
 
-    /// <summary>Returns a user's rank. A deleted user ranks as anonymous.</summary>
+    /// <summary>
+    /// Returns a user's priority for when a memory pool is full. A deleted user has the priority of an anonymous
+    /// client.
+    /// </summary>
     private Rank RankOf(string name) => _auth() is not { IsEnabled: true } state
         ? Rank.Unranked
         : state.FindUser(name) is not { } user ? Rank.Anonymous

@@ -8,7 +8,10 @@ internal static class MirrorJson
     private const string HiddenProblem = "the cause is in the node's log, and in its status for the root role";
 
     /// <param name="revision">The node's current revision.</param>
-    /// <param name="isForRoot">Only root sees a problem's text, which may quote keys and Redis responses.</param>
+    /// <param name="isForRoot">
+    /// Whether the caller is root. Other callers do not get the error text, because it may quote keys and Redis
+    /// responses.
+    /// </param>
     public static MirrorReport ReportOf(MirrorStatus mirror, long revision, bool isForRoot) => new(
         mirror.Target, NameOf(mirror.State), isForRoot || mirror.Problem is null ? mirror.Problem : HiddenProblem,
         mirror.EvictionPolicy, mirror.Revision, LagOf(mirror, revision), mirror.AppliedIndex, $"{mirror.StateHash:x16}",

@@ -5,8 +5,9 @@ using Kvorum.Protocol.Resp;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Sweeps over all keys, to write them or to find changes made by other Redis clients. One page is handled between two
-/// batches of events, and is read from the store at the mirror's current revision.
+/// Sweeps (iterates) over all keys, either to write them to Redis or to find changes that other Redis clients have
+/// made. A sweep handles one page of keys at a time, between batches of watch events. Each page is read from the store
+/// at the revision that the mirror has reached.
 /// </summary>
 internal sealed partial class MirrorSession
 {
@@ -30,18 +31,19 @@ internal sealed partial class MirrorSession
     {
         None = 0,
 
-        /// <summary>Writes every key.</summary>
+        /// <summary>Writes every key in the store to Redis.</summary>
         Fill = 1,
 
         /// <summary>
-        /// Rewrites the leased keys, which may have expired while their TTLs were not being extended.
+        /// Rewrites the keys that have leases. Their copies in Redis may have expired while the mirror was not
+        /// extending their TTLs.
         /// </summary>
         Leases = 2,
 
         /// <summary>Deletes Redis keys that the store does not have.</summary>
         Foreign = 3,
 
-        /// <summary>Compares every key.</summary>
+        /// <summary>Compares every key in the store with its copy in Redis.</summary>
         Compare = 4,
     }
 
@@ -94,7 +96,9 @@ internal sealed partial class MirrorSession
         {
             if (view.Revision < _revision || view.CompactedRevision > _revision)
             {
-                return false; // The node, or the mirror, has to catch up first.
+                // The mirror's revision cannot be read: the node has not reached it yet, or has compacted it. The node
+                // or the mirror must catch up first.
+                return false;
             }
 
             page = StorePage.Read(view, _revision, _from, onlyLeased: _sweep is Sweep.Leases);
@@ -186,7 +190,8 @@ internal sealed partial class MirrorSession
             return;
         }
 
-        // Other clients may have written huge values, so read only one byte or item more than expected.
+        // Other Redis clients may have written huge values. Read only one byte or list item more than expected, which
+        // is enough to detect a difference.
         var lists = new List<string>?[rows.Count];
         _requests.Clear();
         for (var i = 0; i < rows.Count; i++)
@@ -244,15 +249,19 @@ internal sealed partial class MirrorSession
         }
         catch (RespException error)
         {
-            // A single list item can still be too large. A full resynchronisation overwrites it without reading it.
+            // Even the limited read can fail if a single list item is too large. Request a full resynchronisation,
+            // which overwrites the value without reading it.
             throw ResyncNeeded($"another client wrote a value that is too large to be compared ({error.Message})");
         }
     }
 
-    /// <summary>Runs one SCAN step, and deletes the keys that the store does not have.</summary>
-    /// <param name="revision">The revision to compare with; 0 for the newest.</param>
+    /// <summary>
+    /// Runs one Redis SCAN command, and deletes the returned Redis keys that do not exist in the store.
+    /// </summary>
+    /// <param name="revision">The store revision to compare with; 0 for the latest.</param>
     /// <returns>
-    /// The next cursor and the number of deleted keys, which is null if the node or the mirror must catch up first.
+    /// The next cursor and the number of deleted keys. The number is null if the revision cannot be read, in which case
+    /// the node or the mirror must catch up first.
     /// </returns>
     private async Task<(string Cursor, int? Removed)> RemoveForeignAsync(
         string cursor, long revision, CancellationToken cancel)

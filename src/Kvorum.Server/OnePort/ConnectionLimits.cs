@@ -15,8 +15,9 @@ internal static class ConnectionLimits
     public const int BodyBytesPerSecondMin = 240;
 
     /// <summary>
-    /// The idle time before an HTTP/2 ping, which detects a client that vanished behind a proxy. It is long because the
-    /// client's process must respond itself, and might merely be paused.
+    /// The idle time before the server sends an HTTP/2 ping, which detects a client that has disappeared behind a
+    /// proxy. The time is long because a ping is answered by the client's process, not by its kernel, and that process
+    /// might only be paused.
     /// </summary>
     public static readonly TimeSpan PingDelay = TimeSpan.FromMinutes(4);
 

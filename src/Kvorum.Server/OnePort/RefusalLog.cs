@@ -27,7 +27,8 @@ internal sealed class RefusalLog(ILogger logger, TimeProvider time)
             // Not a rejection: the client disconnected during a streamed request, which is how watches end.
             "ConnectionBadRequest" when error?.Message == "Unexpected end of request content." => null,
             "ConnectionBadRequest" when error?.Message.Split(':') is ["Invalid request header", ..] =>
-                "Invalid request header", // The rest quotes the header, which may hold credentials.
+                // Omit the rest of the message: it quotes the header, which may hold credentials.
+                "Invalid request header",
             "Http2StreamResetAbort" when Argument(state, 1) is "INTERNAL_ERROR" or "NO_ERROR" or "CANCEL" => null,
 
             // Not a rejection: a client's window update can arrive after it has cancelled the same stream.

@@ -1,19 +1,22 @@
 namespace Kvorum.Server;
 
-/// <summary>Why this node probes an address to find out which node runs there.</summary>
+/// <summary>
+/// The reason why this node probes an address. A probe finds out which node is running at the address.
+/// </summary>
 internal enum ContactReason
 {
-    /// <summary>This node advertises the address, but cannot be sure that it leads to this process.</summary>
+    /// <summary>This node advertises the address, but another process might be the one that responds there.</summary>
     OwnAddress,
 
-    /// <summary>This node had the address at its previous start.</summary>
+    /// <summary>This node used the address the last time that it ran.</summary>
     LastAddress,
 
     /// <summary>The address belongs to a current member.</summary>
     Member,
 
     /// <summary>
-    /// The address belongs to a member in the settings, or in the cluster from which this one was restored or forced.
+    /// The address belongs to a member of the configured initial cluster, or to a member of the cluster from which this
+    /// cluster was created by a restore or --force-new-cluster.
     /// </summary>
     Expected,
 
@@ -33,7 +36,8 @@ internal enum ContactReason
     ForeignDirectory,
 
     /// <summary>
-    /// A node with this cluster's id has connected and announced the address, although this node is the only member.
+    /// This node is its cluster's only member, but another node with the same cluster id has connected to it and
+    /// announced the address.
     /// </summary>
     Caller,
 }
@@ -42,16 +46,19 @@ internal enum ContactReason
 internal sealed record Contact(ContactReason Reason, string Name, ulong Node, Uri Url)
 {
     /// <summary>
-    /// The claim to have replaced this cluster, if the node at the URL made one when it refused this node's dial.
+    /// Set if the node at the URL rejected this node's handshake with the claim that its cluster has replaced this
+    /// node's cluster.
     /// </summary>
     public ReplacementClaim? Claim { get; init; }
 
-    /// <summary>Identifies repeats: two refused handshakes with the same cause have equal keys.</summary>
+    /// <summary>
+    /// A key for detecting duplicates. It is equal for two rejected handshakes that have the same cause.
+    /// </summary>
     public (ContactReason, Uri, ulong?) Key => (Reason, Url, Claim?.Cluster);
 
     /// <summary>
-    /// Returns the reason to probe a peer after a refused handshake, if the verdict suggests that two separate clusters
-    /// share this cluster id; otherwise null.
+    /// Returns the reason to probe a peer after a rejected handshake. Returns null unless the handshake's verdict
+    /// suggests that two separate clusters have this cluster id.
     /// </summary>
     public static ContactReason? ReasonFor(PeerVerdict? verdict) => verdict switch
     {

@@ -3,26 +3,33 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Supplies this node's identity for peer handshakes, and collects the refused handshakes which suggest that the node
-/// is duplicated, removed or replaced. Thread-safe.
+/// Supplies this node's identity for peer handshakes. It also collects rejected handshakes that suggest that this
+/// member runs twice, that it was removed, or that its cluster was replaced. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A node trusts only responses to connections that it dialled, because the responder has then passed the same
-/// certificate check as a member. An incoming connection can at most cause this node to dial back.
+/// A node trusts such information only on connections that it opened itself, because the responder has then passed the
+/// same certificate check as a member. An incoming connection can at most cause this node to connect back to the
+/// caller.
 /// </remarks>
 internal sealed class IdentityExchange(ServerOptions options, MemberMetadata note)
 {
-    /// <summary>Appended to the reason of a refusal if the dialler's removal from the cluster is committed.</summary>
+    /// <summary>
+    /// The line that is appended to a handshake rejection's reason if the connecting node's removal from the cluster
+    /// has been committed.
+    /// </summary>
     public const string RemovedLine = "\nremoved";
 
-    /// <summary>Precedes the URL of the other process in <see cref="PeerVerdict.Duplicate"/>.</summary>
+    /// <summary>
+    /// In the reason of a <see cref="PeerVerdict.Duplicate"/> rejection, this text precedes the URL of the other
+    /// process that runs as the same member.
+    /// </summary>
     public const string DuplicateMarker = "\nat ";
 
     private readonly Lock _lock = new();
     private readonly ulong _process = Math.Max(1, (ulong)Random.Shared.NextInt64());
     private readonly SplitRecord _splits = new(options.DataPath);
 
-    /// <summary>The latest refusal for each node id since the last call of <c>TakeRefusals</c>.</summary>
+    /// <summary>The latest rejected handshake for each node id, since the last call of <c>TakeRefusals</c>.</summary>
     private readonly Dictionary<ulong, Contact> _refusals = [];
     private Contact[] _taken = [];
     private TaskCompletionSource _news = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -32,13 +39,18 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     private volatile bool _hasWorked;
     private ulong _foreignCluster;
 
-    /// <summary>Completes with the name of a peer whose first response says that this node was removed.</summary>
+    /// <summary>
+    /// Completes with a peer's name if that peer rejects this node as a removed member before this process has seen a
+    /// working cluster.
+    /// </summary>
     public TaskCompletionSource<string> Removal { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>This node's status; null until it is open.</summary>
     public Func<NodeStatus?> Status { get; set; } = () => null;
 
-    /// <summary>Returns whether the first dial of every member has finished, successfully or not.</summary>
+    /// <summary>
+    /// Returns whether the first connection attempt to every member has finished, successfully or not.
+    /// </summary>
     public Func<bool> HasDialledAll { get; set; } = () => false;
 
     public ProcessLine Line => new(_process, Observe(Status()), _splits.Clusters);
@@ -49,8 +61,9 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     public static string TextOf(string reason) => reason.Split('\n')[0];
 
     /// <summary>
-    /// Records that this process has seen a working cluster, once it has a leader and has dialled every member. Without
-    /// waiting for the dials, members of a replaced cluster could elect a leader before they learn of the replacement.
+    /// Records that this process has seen a working cluster, once the node has a leader and has tried to connect to
+    /// every member. The second condition is needed because the members of a cluster that was replaced could elect a
+    /// leader before those connections tell them of the replacement.
     /// </summary>
     /// <returns><see cref="ProcessLine.HasWorked"/>.</returns>
     public bool Observe(NodeStatus? status)
@@ -70,14 +83,15 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     public ulong? TakeForeignCaller() => Interlocked.Exchange(ref _foreignCluster, 0) is not 0 and var id ? id : null;
 
     /// <summary>
-    /// Builds the response to a dialler from another cluster, if this cluster claims to have replaced that one.
+    /// Builds the handshake response for a connecting node that belongs to another cluster. The response tells that
+    /// node that this cluster has replaced its cluster.
     /// </summary>
-    /// <returns>Null if this cluster makes no such claim.</returns>
+    /// <returns>Null if this cluster does not claim to be the replacement.</returns>
     public (PeerVerdict Verdict, string Reason)? RespondToOtherCluster(in PeerHello caller)
     {
         Volatile.Write(ref _foreignCluster, caller.ClusterId);
 
-        // A cluster that has never had a leader has replaced nothing.
+        // Claim to have replaced the caller's cluster only if this cluster has had a leader (LastLogTerm > 0).
         return Status() is { LastLogTerm: > 0 } status && !_splits.Clusters.Contains(caller.ClusterId)
             && !ReplacementClaim.IsWithheld(note, options, status.Members.Count)
             && ReplacementClaim.Of(note, PeerUrl, caller.To) is { } claim
@@ -86,7 +100,8 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     }
 
     /// <summary>
-    /// If this node is its cluster's only member, schedules a probe of a refused dialler that has the same cluster id.
+    /// Handles an incoming connection that this node rejected. If this node is its cluster's only member and the caller
+    /// has the same cluster id, schedules a probe of the caller's address.
     /// </summary>
     public void OnCallerRefused(in ReceivedHello caller, PeerVerdict verdict)
     {
@@ -107,11 +122,13 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
         }
     }
 
-    /// <summary>Records that a peer refused a dial to the URL that the membership lists for it.</summary>
+    /// <summary>
+    /// Records that a peer rejected this node's handshake at the URL that the membership lists for that peer.
+    /// </summary>
     /// <param name="hasMet">
-    /// Whether this node has ever connected to the member, which shows that its URL is not mistyped.
+    /// Whether this node has ever connected to the peer, even before a restart. If so, the peer's URL is not mistyped.
     /// </param>
-    /// <param name="hasConnected">Whether this process has connected to the member since it started.</param>
+    /// <param name="hasConnected">Whether this process has connected to the peer since it started.</param>
     public void OnDialRefused(ServerMember peer, Uri url, PeerRefusedException refusal, bool hasMet, bool hasConnected)
     {
         var reason = refusal.Reason;
@@ -129,9 +146,9 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
                 Add(peer, new(ContactReason.Duplicate, note.Name, note.Node, other));
                 break;
 
-            // A removed node stops at once unless it has seen a working cluster. It must not wait to find itself
-            // without a leader, because removed members that restart together can be a majority of their outdated
-            // membership.
+            // The peer says that this node was removed. If this process has not yet seen a working cluster, stop
+            // immediately. Waiting until this node has no leader would not work: removed members that restart together
+            // may form a majority of their outdated membership and elect a leader.
             case PeerVerdict.NotAMember when !hasConnected && reason.EndsWith(RemovedLine, StringComparison.Ordinal):
                 if (Observe(status))
                 {
@@ -151,8 +168,8 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     }
 
     /// <returns>
-    /// The refusals since the last call, whether serving is suspended, and a task that completes when a refusal arrives
-    /// that differs from those returned.
+    /// The rejected handshakes since the last call; whether serving is suspended; and a task that completes when a
+    /// handshake is rejected that is not a repeat of the returned ones.
     /// </returns>
     public (Contact[] Refusals, bool IsSuspended, Task News) TakeRefusals()
     {
@@ -166,10 +183,14 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     }
 
     /// <summary>
-    /// Registers the callback that suspends serving. A process that has not yet seen a working cluster is suspended
-    /// from the first claim that its cluster was replaced until <see cref="Resume"/>.
+    /// Registers the callback that suspends and resumes serving clients. Serving is suspended when a peer first claims
+    /// that this node's cluster was replaced, if this process has not yet seen a working cluster. It stays suspended
+    /// until <see cref="Resume"/> is called.
     /// </summary>
-    /// <param name="suspend">Called under a lock, with the current state and then with each change.</param>
+    /// <param name="suspend">
+    /// Receives true to suspend and false to resume. It is called under a lock, first with the current state and then
+    /// on each change.
+    /// </param>
     public void OnSuspended(Action<bool> suspend)
     {
         lock (_lock)

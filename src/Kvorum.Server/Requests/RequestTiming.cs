@@ -34,15 +34,16 @@ internal struct RequestTiming
     }
 
     /// <summary>
-    /// The request's duration. The first read freezes it, so read it only after the request has ended.
+    /// The request's duration. The value is computed on first access and then cached, so access it only after the
+    /// request has ended.
     /// </summary>
     public TimeSpan Duration => _duration ??= Elapsed;
 
     public readonly TimeSpan Remaining => RemainingAfter(Elapsed);
 
     /// <summary>
-    /// The time since admission. Without a deadline it uses the much cheaper coarse clock, which is accurate to a few
-    /// ms.
+    /// The time since the request was admitted. If the request has no deadline, this uses
+    /// <c>Environment.TickCount64</c>, which is much cheaper to read but only accurate to a few milliseconds.
     /// </summary>
     private readonly TimeSpan Elapsed => _timeout is null
         ? TimeSpan.FromMilliseconds(Environment.TickCount64 - _startedAt)
@@ -64,13 +65,15 @@ internal struct RequestTiming
     }
 
     /// <summary>
-    /// Records that the node has returned a result. It reads the clock only for a large response, because only sending
-    /// a large response can be delayed by the client.
+    /// Records that the node has returned a result, so that the time to send the response can be measured separately.
+    /// To save a clock read, this is done only for a large response. A slow client cannot delay the sending of a small
+    /// response.
     /// </summary>
     public void LeaveNode(bool isResponseLarge) => _leftAfter = isResponseLarge ? Elapsed : null;
 
     /// <summary>
-    /// Starts timing a write. A second write cancels the timing, because the request then has no single log entry.
+    /// Starts timing the phases of the request's write. If the request makes a second write, timing is abandoned and
+    /// null is returned, because the phases describe a single log entry.
     /// </summary>
     public ProposalTimeline? StartTimeline()
     {
@@ -79,7 +82,10 @@ internal struct RequestTiming
         return _timeline;
     }
 
-    /// <summary>Logs a slow request and records a sampled write.</summary>
+    /// <summary>
+    /// Ends the timing. If the request was slow, adds it to the slow request log. If its write was sampled for timing,
+    /// records the durations of the write's phases.
+    /// </summary>
     public void End(RequestAuthorizer caller, bool succeeded)
     {
         if (_enteredAfter is { } entered && Duration >= _gate.SlowRequests.Threshold)

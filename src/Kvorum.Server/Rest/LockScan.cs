@@ -13,24 +13,28 @@ namespace Kvorum.Server.Rest;
 internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
     : NameScan<LockReport>(prefix, from, itemsMax, marks, time)
 {
-    /// <summary>The maximum number of contenders listed per lock.</summary>
+    /// <summary>The maximum number of holders and waiters that are listed for one lock.</summary>
     public const int ContendersMax = 100;
 
     /// <summary>
-    /// The maximum number of earlier contenders that are examined to find when a holder acquired its lock.
+    /// The maximum number of earlier holders and waiters that are examined to find out when the current holder acquired
+    /// a lock.
     /// </summary>
     private const int PredecessorsMax = 1_000;
 
     private const int ClaimBytesMax = 4_096;
     private const int IdLengthMax = 32;
 
-    /// <summary>The approximate JSON size of a contender's numbers and times.</summary>
+    /// <summary>
+    /// The approximate size in JSON of the numeric and time fields that describe one holder of, or waiter for, a lock.
+    /// </summary>
     private const int ContenderBytes = 256;
 
     private static readonly string[] Kinds = ["lock", "semaphore", "reader-writer-lock", "election"];
 
     /// <summary>
-    /// The time limit for reading history. The row limit is not enough, because such reads also pass over deleted keys.
+    /// The time limit for reading old revisions. A limit on rows is not enough, because such reads also spend time
+    /// skipping deleted keys.
     /// </summary>
     private static readonly TimeSpan HistoryTimeMax = TimeSpan.FromSeconds(1);
 
@@ -72,7 +76,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     private static string HexOf(long lease) => lease.ToString("x", CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Extracts the kind of lock from a folder that ends in KIND/NAME/, as those of Kvorum.DistributedLock do.
+    /// Extracts the kind of lock from a key prefix that ends in KIND/NAME/. Kvorum.DistributedLock creates prefixes of
+    /// that form.
     /// </summary>
     private static string? KindIn(byte[] folder) =>
         Encoding.Latin1.GetString(folder).Split('/') is [.., var kind, _, _] && Kinds.Contains(kind) ? kind : null;
@@ -99,7 +104,9 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     [GeneratedRegex(@"\A[0-9a-f]{16}-[0-9]+[rx]\z")]
     private static partial Regex TicketId();
 
-    /// <returns>The oldest matching contenders, oldest first, and the total number of matches.</returns>
+    /// <returns>
+    /// The lock's oldest holders and waiters that match, oldest first, and the total number that match.
+    /// </returns>
     private (List<LockEntry> Oldest, int Count) EntriesAt(
         IEngineView view, byte[] folder, long revision, int keptMax, Func<LockEntry, bool> matches)
     {
@@ -131,8 +138,9 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     }
 
     /// <summary>
-    /// Reads a contender's value and its claim, the JSON with which Kvorum's client describes itself. An election
-    /// candidate's claim is in a key outside the folder, which the caller may not be permitted to read.
+    /// Reads the value and the claim of a lock's holder or waiter. The claim is the JSON in which Kvorum's client
+    /// library describes the client. An election candidate stores its claim in a separate key outside the election's
+    /// prefix, which the caller may not be permitted to read.
     /// </summary>
     private (ClientClaim? Claim, EncodedBytes? Value) Read(
         IEngineView view, TenantVisibility visibility, byte[] folder, LockEntry entry)
@@ -150,8 +158,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     }
 
     /// <summary>
-    /// Finds when a holder acquired the lock. If it had to wait, that is when enough earlier contenders had been
-    /// deleted.
+    /// Finds out when a holder acquired the lock. If the holder had to wait, this is the time at which enough keys of
+    /// earlier holders and waiters had been deleted for it to proceed.
     /// </summary>
     private RevisionTime HeldSince(IEngineView view, byte[] folder, LockEntry holder, int limit)
     {

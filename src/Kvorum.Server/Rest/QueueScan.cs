@@ -19,7 +19,7 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
 
     protected override byte[] Skip(byte[] key) =>
         NameLengthOf(key) is >= 0 and var length && IsDescribed(key.AsSpan(..(length + 1)))
-            ? [.. key.AsSpan(..^IdLength), (byte)'g'] // 'g' sorts after every hexadecimal id.
+            ? [.. key.AsSpan(..^IdLength), (byte)'g'] // Skip the remaining item keys: 'g' sorts after every hex id.
             : key;
 
     protected override QueueReport Describe(IEngineView view, TenantVisibility visibility, byte[] folder)
@@ -83,9 +83,9 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
     }
 
     /// <summary>
-    /// Whether a key under taken/ stands for a retry delay rather than for a consumer that holds the item. A delay's
-    /// key is created in the same revision as the failed item's new key. Clients of release 0.4 signal a delay by
-    /// overwriting the existing key instead.
+    /// Whether a marker key under taken/ means that the item is waiting for a retry delay, rather than that a consumer
+    /// is processing it. A marker for a delay is created in the same revision in which the failed item is moved to its
+    /// new key. Clients of release 0.4 instead indicate a delay by overwriting the existing marker.
     /// </summary>
     private static bool IsDelay(IEngineView view, byte[] folder, in Row marker)
     {
@@ -110,7 +110,8 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
             return null;
         }
 
-        // If a consumer is working on the item, the version already counts that attempt, so subtract it.
+        // The item key's version counts the attempts to process the item. If a consumer is still working on the item,
+        // the count includes that unfinished attempt, so subtract one.
         var id = QueueId.Of(key);
         var header = item.Header;
         var isCounted = header.Version > 1 ? takenAt == header.Mod.Main : id.State is ItemState.Held;

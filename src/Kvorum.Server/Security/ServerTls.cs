@@ -43,8 +43,9 @@ internal sealed class ServerTls : IDisposable
     public LiveCredentials Peers { get; }
 
     /// <summary>
-    /// The credentials for requests to other members' client URLs. If only the peer port has a CA, the peer credentials
-    /// are used.
+    /// The TLS credentials that this node uses to call other members' client URLs. These are the client port's
+    /// credentials, unless the peer port has a trusted CA and the client port has neither a trusted CA nor a
+    /// self-signed certificate. In that case they are the peer port's.
     /// </summary>
     public LiveCredentials MemberRequests =>
         Clients.Files is { TrustedCaPath: null, IsSelfSigned: false } && Peers.Files.TrustedCaPath is not null
@@ -55,8 +56,8 @@ internal sealed class ServerTls : IDisposable
         && clients.Any(peers.Contains);
 
     /// <summary>
-    /// Returns the active certificate restrictions, by flag. The value is 1, or the number of entries of a revocation
-    /// list.
+    /// Returns the active restrictions on certificates, keyed by the command-line flag that sets each one. For a
+    /// revocation list, the value is the number of revoked certificates; for any other restriction it is 1.
     /// </summary>
     public Dictionary<string, long> Checks() => ((LiveCredentials[])[Clients, Peers])
         .SelectMany(port => (IEnumerable<(string Flag, long Count)>)

@@ -19,8 +19,8 @@ internal static class TlsLimits
     public static readonly TimeSpan ExpiryWarningTime = TimeSpan.FromDays(7);
 
     /// <summary>
-    /// The maximum number of one port's handshakes that use the CPU at once, which leaves half the cores to established
-    /// connections.
+    /// The maximum number of TLS handshakes on one port that may use the CPU at the same time. The limit leaves half of
+    /// the cores for established connections.
     /// </summary>
     public static int ComputingMax => Math.Max(1, Environment.ProcessorCount / 2);
 }

@@ -1,23 +1,30 @@
 namespace Kvorum.Server;
 
-/// <summary>Further settings of the client listener.</summary>
+/// <summary>Advanced settings of the listener for client connections.</summary>
 internal sealed record ClientPortOptions
 {
     /// <summary>Client URLs that serve no gRPC.</summary>
     public IReadOnlyList<Uri> HttpUrls { get; init; } = [];
 
-    /// <summary>URLs that serve metrics and health checks only, and so may be plaintext anywhere.</summary>
+    /// <summary>
+    /// URLs that serve only metrics and health checks. Because they serve nothing else, they may use plain HTTP on any
+    /// address.
+    /// </summary>
     public IReadOnlyList<Uri> MetricsUrls { get; init; } = [];
 
     /// <summary>The values allowed in the Host header of plaintext HTTP requests; * allows any.</summary>
     public IReadOnlyList<string> AllowedHosts { get; init; } = ["*"];
 
     /// <summary>
-    /// Whether the JSON gateway serves ordinary clients. It always serves the dashboard and the members.
+    /// Whether ordinary clients may use the JSON gateway. The dashboard and other cluster members may use it regardless
+    /// of this setting.
     /// </summary>
     public bool HasGateway { get; init; } = true;
 
-    /// <summary>The maximum HTTP/2 streams per connection, capped by the memory budget; 0 for that cap.</summary>
+    /// <summary>
+    /// The maximum number of HTTP/2 streams per connection. A limit that is derived from the memory budget also
+    /// applies; 0 means that only that limit applies.
+    /// </summary>
     public long StreamsMax { get; init; }
 
     /// <summary>The idle time before an HTTP/2 ping. Null selects the default, and zero disables pings.</summary>

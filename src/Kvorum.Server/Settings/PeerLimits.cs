@@ -42,7 +42,7 @@ internal static class PeerLimits
     /// <summary>The maximum number of removed peers whose names are remembered.</summary>
     public const int FormerPeersMax = 64;
 
-    /// <summary>The total time allowed for connecting and exchanging hellos.</summary>
+    /// <summary>The total time allowed for connecting and exchanging handshake messages.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
     public static readonly TimeSpan BackOffMin = TimeSpan.FromMilliseconds(20);
@@ -50,17 +50,22 @@ internal static class PeerLimits
     public static readonly TimeSpan BackOffMax = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long a node waits for a peer to dial back before it opens a reverse connection, on which that peer can send.
+    /// How long this node waits for a peer to connect to it before it opens a reverse connection. That is a connection
+    /// that this node opens, but on which the peer sends.
     /// </summary>
     public static readonly TimeSpan ReversePauseMin = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The same failure of the same peer is logged again after this long.</summary>
     public static readonly TimeSpan RepeatLogAfter = TimeSpan.FromSeconds(30);
 
-    /// <summary>A silent connection is probed after this many seconds, then each second.</summary>
+    /// <summary>
+    /// The idle time in seconds before the first TCP keep-alive probe. Further probes follow every second.
+    /// </summary>
     public const int KeepAliveSeconds = 2;
 
-    /// <summary>Unanswered probes before the connection counts as half-open and is closed.</summary>
+    /// <summary>
+    /// The number of unanswered TCP keep-alive probes after which the connection is considered half-open and is closed.
+    /// </summary>
     public const int KeepAliveProbesMax = 3;
 
     /// <summary>A connection is closed if sent data stays unacknowledged for this long (TCP_USER_TIMEOUT).</summary>

@@ -13,12 +13,12 @@ internal static class ServerIdentity
     public static ulong NodeId(string token, string name) => FirstBytes($"{token}\0{name}");
 
     /// <summary>
-    /// The first 8 bytes of SHA-256 over the token and every "name=peer URL", sorted by name: two clusters differ when
-    /// any of these differs. Never 0.
+    /// Computes the cluster id: the first 8 bytes of the SHA-256 of the token and of each member's "name=peer URL",
+    /// sorted by name. Clusters that differ in any of these get different ids. The result is never 0.
     /// </summary>
     /// <param name="snapshot">
-    /// Identifies the data from which a restored or forced cluster started, and is hashed too; null for a cluster that
-    /// started empty.
+    /// Identifies the data from which the cluster started after a restore or --force-new-cluster, and is included in
+    /// the hash. Null for a cluster that started empty.
     /// </param>
     public static ulong ClusterId(string token, IEnumerable<ClusterMember> members, string? snapshot = null)
     {

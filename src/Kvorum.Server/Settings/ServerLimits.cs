@@ -30,16 +30,19 @@ internal static class ServerLimits
     public const int SliceBytes = 32 * 1024;
 
     /// <summary>
-    /// The minimum rate at which a client must transfer data to keep its reservation while memory is scarce.
+    /// The minimum rate at which a client must send or read data while memory is scarce. A slower client loses the
+    /// memory that is reserved for its transfer.
     /// </summary>
     public const int TransferBytesPerSecondMin = 64 * 1024;
 
-    /// <summary>How far a client that sends a body may fall behind the minimum transfer rate.</summary>
+    /// <summary>
+    /// The time by which a client that is sending a request body may lag behind the minimum transfer rate.
+    /// </summary>
     public static readonly TimeSpan SenderGrace = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How far a client that reads a response may fall behind the minimum transfer rate. It is longer than
-    /// <see cref="SenderGrace"/>, because the reader may be busy.
+    /// The time by which a client that is reading a response may lag behind the minimum transfer rate. It is longer
+    /// than <see cref="SenderGrace"/>, because the client may be busy.
     /// </summary>
     public static readonly TimeSpan ReaderGrace = TimeSpan.FromSeconds(30);
 
@@ -58,7 +61,10 @@ internal static class ServerLimits
     /// <summary>The pause between two rounds of join requests to all members.</summary>
     public static readonly TimeSpan JoinPause = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long to keep asking a member that may not yet know of a newly added node.</summary>
+    /// <summary>
+    /// How long a newly added node keeps retrying when a member's response does not list it. That member may not have
+    /// applied the membership change yet.
+    /// </summary>
     public static readonly TimeSpan MembershipLagTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>The maximum size of the response to a join request.</summary>
@@ -74,8 +80,8 @@ internal static class ServerLimits
     public static long EngineBytesDefault => Math.Max(1, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
 
     /// <summary>
-    /// The default size of the <see cref="MemoryBudget"/>: a sixth of the runtime's memory above 64 MiB, and at least 8
-    /// MiB.
+    /// The default size of the <see cref="MemoryBudget"/>: the memory that the runtime may use, minus 64 MiB, divided
+    /// by six. It is at least 8 MiB.
     /// </summary>
     public static long BudgetBytesDefault => BudgetBytesOf(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
 

@@ -10,8 +10,8 @@ internal sealed record ServerMember(
     [property: JsonPropertyOrder(2), JsonConverter(typeof(UrlConverter))] Uri? PeerUrl)
 {
     /// <summary>
-    /// The member's original name; null if it was never renamed. The initial membership is not in the log, so every
-    /// node must keep deriving it from the same names.
+    /// The member's original name; null if it was never renamed. The original name must be kept because the initial
+    /// membership is not stored in the log. Every node derives that membership from the members' original names.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? InitialName { get; init; }

@@ -10,7 +10,9 @@ namespace Kvorum.Server;
 /// <param name="Applied">The last log entry that the backup includes.</param>
 /// <param name="LastSeen">The last entry that the node is known to have had.</param>
 /// <param name="IsEndKnown">Whether it is certain that the node had no entry after <paramref name="LastSeen"/>.</param>
-/// <param name="Source">The engine or snapshot that the log was applied to; null if the log had everything.</param>
+/// <param name="Source">
+/// The engine files or snapshot on top of which the log was replayed; null if the log alone held the whole state.
+/// </param>
 internal sealed record SalvageResult(
     long Revision, long KeyCount, ulong Applied, ulong LastSeen, bool IsEndKnown, string? Source,
     IReadOnlyList<string> Damage, IReadOnlyList<string> Warnings);
@@ -25,9 +27,12 @@ internal sealed class Salvage : IDisposable
     private readonly string _dataPath;
     private readonly string _logPath;
 
-    /// <summary>Locks the node's directories, so that it cannot start until this object is disposed.</summary>
-    /// <param name="walPath">The node's --wal-dir, or any directory with its segments; null for wal/.</param>
-    /// <exception cref="IOException">A node runs there, or the log is not where it is expected.</exception>
+    /// <summary>Locks the node's directories, so that the node cannot start until this object is disposed.</summary>
+    /// <param name="walPath">
+    /// The node's --wal-dir, or any other directory that holds its log segments. Null selects wal/ in the data
+    /// directory.
+    /// </param>
+    /// <exception cref="IOException">A running node uses the directories, or the log cannot be found.</exception>
     public Salvage(string dataPath, string? walPath)
     {
         _dataPath = dataPath;
@@ -43,7 +48,8 @@ internal sealed class Salvage : IDisposable
             Lock(dataPath, "lock");
             _logPath = FindLog(walPath);
 
-            // Lock the log too, because a copied data directory still links to the original node's log.
+            // Lock the log directory too. If the data directory is a copy, it still links to the original node's log,
+            // which that node may be using.
             Lock(Path.GetDirectoryName(_logPath) ?? _logPath, WalDirectory.LockName);
         }
         catch
@@ -123,8 +129,8 @@ internal sealed class Salvage : IDisposable
     }
 
     /// <summary>
-    /// Locates the log directory. It throws if a separate one is missing, so that an unmounted volume is not mistaken
-    /// for a lost log.
+    /// Locates the log directory. Throws if the node keeps its log in a separate directory and that directory is
+    /// missing, so that an unmounted volume is not mistaken for a lost log.
     /// </summary>
     private string FindLog(string? walPath)
     {

@@ -54,7 +54,8 @@ internal static class PythonStatus
     }
 
     /// <summary>
-    /// Adds a log index for each other member. Only the leader knows them, so other nodes report a count of 0.
+    /// Adds the number of other members, and a log index for each of them. Only the leader knows these indexes, so any
+    /// other node reports zero members.
     /// </summary>
     private static void AddIndexes(
         Builder text, string name, MemberDirectory directory, NodeStatus status, Func<MemberStatus, ulong> indexOf)

@@ -3,8 +3,9 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Checks append-only lists: an acknowledged item appears exactly once, at the position that its response reported, in
-/// every list that is long enough. All lists read from a key are prefixes of the longest.
+/// Checks the operations on append-only lists. The item of an acknowledged append must appear exactly once in every
+/// list read that is long enough, at the position that the append's response reported. Every list that is read from a
+/// key must be a prefix of the longest list read from that key.
 /// </summary>
 /// <remarks>
 /// A key that may have been overwritten or deleted is checked only for duplicate and refused items. Local reads are
@@ -194,9 +195,10 @@ internal sealed class AppendKey(string key)
     }
 
     /// <summary>
-    /// Checks that every list position whose item is unknown can be explained by an append whose position is unknown.
-    /// That append must have been invoked before any response showed the position to be occupied. These deadlines rise
-    /// with the position, so it suffices to assign the appends greedily, in invocation order.
+    /// Checks that each list position whose item was never observed can be explained by an append whose position is
+    /// unknown. Such an append must have been invoked before the first response that showed the position to be
+    /// occupied. That deadline never decreases from one position to the next, so it is enough to assign the appends to
+    /// positions greedily, in invocation order.
     /// </summary>
     private Verdict? FindHole(Dictionary<long, AppendedItem> indexes)
     {

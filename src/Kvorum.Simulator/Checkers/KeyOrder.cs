@@ -1,8 +1,9 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Searches one key's operations, in revision order, for the points where operations of unknown outcome must have
-/// changed the key. It ignores other keys, so a failure proves a violation, but a solution is only a hint.
+/// Examines the operations on one key in revision order, to find where operations with an unknown outcome must have
+/// changed the key. If no valid order exists, the history has a violation. An order that is found is only a hint,
+/// because the search ignores all other keys.
 /// </summary>
 internal sealed class KeyOrder
 {
@@ -14,8 +15,8 @@ internal sealed class KeyOrder
     private readonly HashSet<(int Event, int Value, int Inserted, UInt128 Used)> _failed = [];
 
     /// <param name="mayChangeBetween">
-    /// Takes an operation of unknown outcome and a revision range (from, to]. Returns whether the operation may have
-    /// created a revision in that range.
+    /// Given an operation whose outcome is unknown and a revision range (from, to], returns whether the operation may
+    /// have created a revision in that range.
     /// </param>
     public KeyOrder(
         TotalOrder order,
@@ -41,9 +42,12 @@ internal sealed class KeyOrder
     public int[] ValuesBefore { get; private set; } = [];
 
     /// <summary>
-    /// Finds operations of unknown outcome that explain the responses, and the revision range of each.
+    /// Searches for operations with an unknown outcome that, if they took effect, explain the responses. For each one,
+    /// it also finds the range of revisions in which it must have taken effect.
     /// </summary>
-    /// <param name="unclaimedUpTo">Counts the revisions up to a given one that have no definite writer.</param>
+    /// <param name="unclaimedUpTo">
+    /// Counts the revisions, up to a given revision, that no operation is known to have created.
+    /// </param>
     /// <param name="stepsMax">The maximum number of search steps.</param>
     /// <returns>True if an explanation was found, false if there is none, and null if the search hit a limit.</returns>
     public bool? TrySolve(Func<long, long> unclaimedUpTo, int stepsMax, List<(int Place, long After, long UpTo)> found)
@@ -87,8 +91,9 @@ internal sealed class KeyOrder
     }
 
     /// <summary>
-    /// Pushes the next untried successor of a search frame. It first tries to apply the next event (an operation with a
-    /// known revision), and then to insert each operation of unknown outcome before that event.
+    /// Advances the depth-first search by pushing the next untried alternative of the frame <c>top</c>. The first
+    /// alternative applies the next operation whose revision is known. Each further alternative first applies one of
+    /// the operations whose outcome is unknown.
     /// </summary>
     private bool TryNext(Frame top, Func<long, long> unclaimedUpTo)
     {
@@ -138,8 +143,8 @@ internal sealed class KeyOrder
     }
 
     /// <summary>
-    /// Whether the operation overwrites or observes the key's value. If such an operation already agrees with the
-    /// current value, the search need not try inserting a write of unknown outcome before it.
+    /// Whether the operation overwrites or observes the key's value. If such an operation is consistent with the key's
+    /// current value, the search does not need to try placing a write with an unknown outcome before the operation.
     /// </summary>
     private static bool DeterminesValue(KeyOperation part)
     {
@@ -162,9 +167,16 @@ internal sealed class KeyOrder
         }
     }
 
-    /// <param name="eventIndex">The index of the next event (an operation with a known revision) to apply.</param>
-    /// <param name="inserted">The number of operations of unknown outcome inserted since the previous event.</param>
-    /// <param name="option">The inserted operation that led to this frame; −1 if an event led to it.</param>
+    /// <param name="eventIndex">
+    /// The index of the next event to apply. An event is an operation whose revision is known.
+    /// </param>
+    /// <param name="inserted">
+    /// The number of operations with an unknown outcome that were applied since the previous event.
+    /// </param>
+    /// <param name="option">
+    /// The index of the operation with an unknown outcome that was applied to reach this frame; −1 if an event was
+    /// applied instead.
+    /// </param>
     private sealed class Frame(int eventIndex, int value, int inserted, UInt128 used, int option)
     {
         public int Event { get; } = eventIndex;

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Replays a history in revision order on a model of the key space. For a revision that no response claims, it chooses
-/// an operation of unknown outcome, and backtracks if a contradiction follows.
+/// Replays a history in revision order on a model of the key space. If no response shows which operation created a
+/// revision, it guesses an operation whose outcome is unknown, and backtracks if the guess leads to a contradiction.
 /// </summary>
 internal sealed class TotalOrderReplay
 {
@@ -134,7 +134,8 @@ internal sealed class TotalOrderReplay
     }
 
     /// <summary>
-    /// Checks that all other operations with this revision saw the current state and did not change it.
+    /// Replays the operations that report this revision, except <c>changer</c>, the operation that created the
+    /// revision. Returns false unless each of them agrees with the model's current state and leaves it unchanged.
     /// </summary>
     private bool ReplayOthers(long revision, int changer)
     {
@@ -151,8 +152,8 @@ internal sealed class TotalOrderReplay
     }
 
     /// <summary>
-    /// Yields the candidates for a revision with no definite writer: deletes that report it, then operations of unknown
-    /// outcome.
+    /// Yields the operations that may have created a revision whose creator is not known. The deletes that report this
+    /// revision come first, followed by the operations with an unknown outcome.
     /// </summary>
     /// <remarks>The enumeration is lazy because the first candidate nearly always fits.</remarks>
     private IEnumerator<int> Alternatives(long revision, int next)

@@ -68,8 +68,8 @@ internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] n
     }
 
     /// <summary>
-    /// Draws a quota change. Prefixes overlap, limits are often below the usage, and a change without limits removes
-    /// the quota.
+    /// Generates a random quota change. The generated prefixes may overlap, and the limits are often below the current
+    /// usage. A change that sets no limits removes the quota.
     /// </summary>
     private SetQuota NextQuota()
     {

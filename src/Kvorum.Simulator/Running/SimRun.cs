@@ -139,8 +139,9 @@ internal sealed partial class SimRun
     }
 
     /// <summary>
-    /// Heals all other faults after more data was lost than the cluster tolerates. The cluster must then either
-    /// continue normally with an intact majority, or halt and report the reason, even after all nodes restart.
+    /// Runs after the simulation has destroyed more data than the cluster can tolerate. It heals all other faults, and
+    /// checks the outcome. If a majority is still intact, the cluster must continue normally. Otherwise it must halt
+    /// and report the reason, even after all nodes have restarted.
     /// </summary>
     private void AfterLoss()
     {
@@ -179,14 +180,17 @@ internal sealed partial class SimRun
     private static bool Asks(SimPlan plan, Func<StepKind, bool> isAsked) =>
         plan.Operations.Any(operation => operation.Steps.Any(step => isAsked(step.Kind)));
 
-    /// <summary>The number of node slots: one for each initial node and each node that the plan may add.</summary>
+    /// <summary>
+    /// Returns the maximum number of nodes in the run: the initial nodes plus those that the plan may add.
+    /// </summary>
     private static int NodeSlotsOf(SimPlan plan) => Math.Min(
         SimSettings.NodeSlotsMax,
         plan.Settings.Voters + plan.Settings.Learners
         + plan.Faults.Count(fault => fault.Kind is FaultKind.AddMember or FaultKind.ReplaceMember));
 
     /// <summary>
-    /// Points clients at all nodes in use, including joining and removed ones. Returns false to keep the phase running.
+    /// Gives the simulated clients the addresses of all nodes in use, including joining and removed nodes. It is used
+    /// as a phase's stop condition, and always returns false so that the phase continues.
     /// </summary>
     private bool LetClientsKnowAll()
     {
@@ -208,7 +212,10 @@ internal sealed partial class SimRun
         return false;
     }
 
-    /// <summary>Waits for pending membership requests to finish, before the majority to heal is chosen.</summary>
+    /// <summary>
+    /// Waits for the simulated operators' pending membership changes to finish. Call it before choosing the majority of
+    /// nodes whose faults will be healed.
+    /// </summary>
     private void LetOperatorsFinish()
     {
         const long Patience = 10_000_000;
@@ -233,7 +240,10 @@ internal sealed partial class SimRun
         }
     }
 
-    /// <summary>Runs the liveness phase: heals only a majority, which must then serve every request in time.</summary>
+    /// <summary>
+    /// Runs the liveness phase: removes the faults from a majority of the nodes only, and checks that this majority
+    /// serves every request in time.
+    /// </summary>
     private void Liveness()
     {
         Begin(SimPhase.Liveness);
@@ -269,8 +279,9 @@ internal sealed partial class SimRun
     }
 
     /// <summary>
-    /// Checks that leadership settles on a voter of the highest priority (V6). A member with slow links or a slow
-    /// process is slowed again meanwhile, so that latency and priority may favour different leaders.
+    /// Checks that a voter with the highest leader priority becomes and remains the leader (property V6). If the run
+    /// has a member with slow links or a slow process, that member is slowed down again during the check. The member
+    /// with the lowest latency may then differ from the member with the highest priority.
     /// </summary>
     private void SettleLeader()
     {
@@ -338,7 +349,8 @@ internal sealed partial class SimRun
             RunUntil(_world.Now + _settings.LivenessPhase, AreClientsIdle);
             if (!_roster.IsMember(node))
             {
-                // A pending replacement removed the node during the read. Wait for the read to time out.
+                // A member replacement that was still in progress removed this node during the read. Wait for the read
+                // to time out.
                 RunUntil(_world.Now + SettleTime, AreClientsIdle);
                 client.Failed = null;
             }
@@ -537,8 +549,9 @@ internal sealed partial class SimRun
     }
 
     /// <summary>
-    /// Plans a read of every key, so that the history checkers see the final state. All reads are due at once, and a
-    /// client drops those that do not fit its queue, so with many keys the last ones are not read.
+    /// Schedules a read of every key, so that the history checkers see the final state. All the reads are scheduled for
+    /// the same time, and a simulated client drops requests that do not fit in its queue. If there are many keys, the
+    /// last ones are therefore not read.
     /// </summary>
     private void ReadEverything()
     {

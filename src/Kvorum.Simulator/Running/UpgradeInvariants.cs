@@ -4,11 +4,10 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Checks rolling upgrades. A member is "fenced" once its data directory is marked so that old builds refuse to open
-/// it.
-/// U1: data of a new cluster version reaches a member only after it is fenced.
-/// U2: a cluster that started with an old build is fenced only at an operator's request.
-/// U3: a finalization that has begun completes.
+/// Checks rolling upgrades. A member is called "fenced" once its data directory is marked so that old builds refuse to
+/// open it. U1: a member receives data of a new cluster version only after it is fenced. U2: in a cluster that started
+/// with an old build, members are fenced only at an operator's request. U3: once the finalization of an upgrade has
+/// begun, it completes.
 /// </summary>
 internal sealed class UpgradeInvariants(SimSettings settings, SimRoster roster, CoverageCounters coverage)
     : WorldObserver
@@ -74,9 +73,10 @@ internal sealed class UpgradeInvariants(SimSettings settings, SimRoster roster, 
     }
 
     /// <summary>
-    /// Checks that, when the leader raises the cluster version, every initial voter is fenced (old builds refuse to
-    /// open its directory). Members that joined later are exempt, because one may be added after the leader has decided
-    /// to raise the version but before it appends the entry.
+    /// Checks that, when the leader raises the cluster version, every initial voter has already marked its data
+    /// directory so that older builds refuse to open it (<c>IsFenced</c>). Members that joined later are exempt,
+    /// because a member may be added after the leader has decided to raise the version but before the leader appends
+    /// the entry.
     /// </summary>
     private void CheckProposal(Membership membership)
     {

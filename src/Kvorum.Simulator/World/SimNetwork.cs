@@ -236,7 +236,9 @@ internal sealed class SimNetwork
         Carry(link, connection, bytes, process.Node.Speed.LinkExtra);
     }
 
-    /// <summary>Draws the network delay of a client's request or response; null if the message is lost.</summary>
+    /// <summary>
+    /// Returns a random network delay for a client's request or response; null if the message is lost.
+    /// </summary>
     public long? ClientDelay(int node)
     {
         if (ClientBlocked[node] || (HasNoise && _clientRng.Hits(_settings.DropPerMillion / 4)))
@@ -441,7 +443,9 @@ internal sealed class SimNetwork
     /// <summary>A connection that one process has dialled to send frames to another.</summary>
     private sealed class Connection(Dial dial, SimProcess dialler, SimProcess listener)
     {
-        /// <summary>The reconnect event, which is not scheduled while the connection works.</summary>
+        /// <summary>
+        /// The event that reconnects after a failure. It is not scheduled while the connection works.
+        /// </summary>
         public Dial Dial => dial;
 
         public SimProcess Dialler => dialler;
@@ -496,8 +500,8 @@ internal sealed class SimNetwork
             var from = connection.Dialler.NodeSlot;
             if (isLate && (!network.HasNoise || network.IsBlocked(from, node.NodeSlot)))
             {
-                // Drop a late duplicate if the link is blocked or faults have been healed. Otherwise old heartbeats of
-                // an isolated or dead leader would keep delaying elections.
+                // Drop a delayed duplicate of a frame if the link is blocked or the network faults have been healed.
+                // Otherwise old heartbeats from an isolated or dead leader would keep delaying elections.
                 return;
             }
 
@@ -572,8 +576,8 @@ internal sealed class SimNetwork
                 return false;
             }
 
-            // Each side checks the other's hello. It may write to its disk while doing so, which can trigger a planned
-            // crash, so also check that its process is still alive.
+            // Each side checks the other's handshake message. The check may write to disk, which can trigger a crash
+            // that the simulation has planned. So also verify afterwards that the checking process is still alive.
             if (transport.Gate.Judge(gate.HelloTo((ulong)peer)) is not null || !listener.IsAlive
                 || gate.Judge(transport.Gate.HelloTo((ulong)from)) is not null || !Process.IsAlive)
             {

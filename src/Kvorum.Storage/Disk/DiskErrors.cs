@@ -20,8 +20,8 @@ public static class DiskErrors
     private static ReadOnlySpan<int> FullOnWindows => [39, 112, 1295];
 
     /// <summary>
-    /// ERROR_CRC, ERROR_SECTOR_NOT_FOUND, ERROR_READ_FAULT, ERROR_DATA_CHECKSUM_ERROR, ERROR_DEVICE_HARDWARE_ERROR,
-    /// ERROR_IO_DEVICE and ERROR_FILE_CORRUPT.
+    /// The Windows error codes for data that cannot be read: ERROR_CRC, ERROR_SECTOR_NOT_FOUND, ERROR_READ_FAULT,
+    /// ERROR_DATA_CHECKSUM_ERROR, ERROR_DEVICE_HARDWARE_ERROR, ERROR_IO_DEVICE and ERROR_FILE_CORRUPT.
     /// </summary>
     private static ReadOnlySpan<int> UnreadableOnWindows => [23, 27, 30, 323, 483, 1117, 1392];
 

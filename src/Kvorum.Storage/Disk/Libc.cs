@@ -80,7 +80,8 @@ internal static partial class Libc
     }
 
     /// <summary>
-    /// Releases the lock. Errors are ignored, since closing the last copy of the descriptor also releases it.
+    /// Releases the lock. Errors are ignored, because the lock is also released when the last duplicate of the file
+    /// descriptor is closed.
     /// </summary>
     public static void Unlock(SafeFileHandle file) => _ = Lock(file, Unlocked);
 

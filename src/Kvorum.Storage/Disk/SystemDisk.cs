@@ -33,7 +33,8 @@ internal sealed class SystemDisk : IDisk
 
     public void CreateDirectory(string path) => Attempt("create directory", path, () =>
     {
-        // Create and sync one level at a time, so that a killed process leaves only the deepest entry unsynced.
+        // Create the missing directories one at a time, and sync each before creating the next. If the process is
+        // killed, only the deepest existing directory can then be unsynced.
         var missing = new Stack<string>();
         var existing = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
         while (!IsDirectory(existing) && Path.GetDirectoryName(existing) is { } parent)
@@ -106,7 +107,7 @@ internal sealed class SystemDisk : IDisk
     internal static IDiskFile OpenToRead(string path) =>
         new DiskFile(path, File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete));
 
-    /// <returns>Null when a process holds the exclusive lock.</returns>
+    /// <returns>The shared lock, or null if a process holds the exclusive lock.</returns>
     internal static IDisposable? TryLockShared(string path)
     {
         try
@@ -148,8 +149,9 @@ internal sealed class SystemDisk : IDisk
     }
 
     /// <summary>
-    /// Syncs a directory's entry in its parent. Some errors are ignored, because the parent of a volume may be
-    /// unreadable or in a read-only image.
+    /// Syncs the parent of a directory, to make the directory's name durable. Errors that mean missing permission or
+    /// support are ignored, because the directory may be a mounted volume whose parent is unreadable or belongs to a
+    /// read-only image.
     /// </summary>
     private static void SyncName(string directory)
     {
@@ -263,8 +265,8 @@ internal sealed class SystemDisk : IDisk
     }
 
     /// <summary>
-    /// A file lock that is released explicitly. Closing is not enough, because a child process shares the descriptor
-    /// between fork and exec.
+    /// A file lock that is unlocked explicitly on disposal. Closing the file is not enough: a child process that has
+    /// been forked but has not yet called exec shares the descriptor, and would keep the lock held.
     /// </summary>
     private sealed class HeldLock(SafeFileHandle handle) : IDisposable
     {
@@ -344,7 +346,8 @@ internal sealed class SystemDisk : IDisk
         public void Dispose() => handle.Dispose();
 
         /// <summary>
-        /// Whether the exception is an I/O failure. The BCL reports EFBIG as an argument out of range.
+        /// Whether the exception is an I/O failure. This includes <c>ArgumentOutOfRangeException</c>, which .NET throws
+        /// for EFBIG (file too large).
         /// </summary>
         private static bool IsWriteError(Exception e) =>
             e is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException;

@@ -15,7 +15,8 @@ public sealed partial class Wal
     /// replacing those of an earlier repair.
     /// </summary>
     /// <remarks>
-    /// A crash during this call can lose more of the log, so the caller must first durably give up the right to vote.
+    /// A crash during this call can lose more of the log. The caller must therefore first record durably that this node
+    /// may not vote.
     /// </remarks>
     public static Wal Rebuild(
         IDisk disk, string directory, string aside, WalOptions options, GroupId group, SalvagedLog kept)

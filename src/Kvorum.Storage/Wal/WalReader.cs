@@ -36,7 +36,8 @@ internal static class WalReader
     }
 
     /// <summary>
-    /// Reads a location's entries, skipping overwritten ones and the records of other types and groups.
+    /// Reads the entries at a location in a segment. It skips entries that were overwritten, records that are not
+    /// entries, and records of other Raft groups.
     /// </summary>
     /// <param name="buffer">The buffer to read into, which the payloads will reference; null to allocate one.</param>
     public static List<LogEntry> Read(IDiskFile file, GroupId group, in WalLocation location, byte[]? buffer = null)

@@ -7,8 +7,8 @@ namespace Kvorum.Testing;
 internal static class FreePorts
 {
     /// <summary>
-    /// The first port to try. The search stays below the ephemeral range, in which an outgoing connection could take a
-    /// port between the check and its use.
+    /// The first port to try. The search stays below the ephemeral port range. In that range, an outgoing connection
+    /// could take a port after it was found to be free and before it is used.
     /// </summary>
     private const int First = 20_000;
 

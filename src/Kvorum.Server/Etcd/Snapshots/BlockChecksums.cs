@@ -4,14 +4,15 @@ using System.Numerics;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// Checksums of a snapshot's pages, stored in the unused part of the freelist page (the third). The file's SHA-256
-/// detects corruption; these locate it. Other readers see only an empty freelist.
+/// The checksums of a snapshot file's pages. The file's SHA-256 only detects corruption, whereas these checksums show
+/// where it is. They are stored in the unused part of the third page, which is bbolt's freelist page, so other programs
+/// see only an empty freelist.
 /// </summary>
 internal sealed class BlockChecksums
 {
     /// <summary>
-    /// The number of leading pages without a checksum. Their content, such as the file's length, is known only at the
-    /// end.
+    /// The number of pages at the start of the file that have no checksum. They contain values, such as the file's
+    /// length, that are known only after the rest of the file has been written.
     /// </summary>
     public const int HeadPages = 3;
 
@@ -104,7 +105,8 @@ internal sealed class BlockChecksums
         pages.Aggregate(uint.MaxValue, BitOperations.Crc32C))];
 
     /// <summary>
-    /// Computes the table's checksum over the expected magic and all other fields except the checksum itself.
+    /// Computes the checksum of the checksum table itself. It covers the expected magic number (not the stored one) and
+    /// every other field of the table, except the field that stores this checksum.
     /// </summary>
     private static uint SumOf(ReadOnlySpan<byte> table, int blocks)
     {

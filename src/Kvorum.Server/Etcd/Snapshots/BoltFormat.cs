@@ -76,7 +76,7 @@ internal static class BoltFormat
             && BinaryPrimitives.ReadUInt64LittleEndian(meta[56..]) == Fnv1A(meta[..56]);
     }
 
-    /// <summary>FNV-1a with 64 bits.</summary>
+    /// <summary>Computes the 64-bit FNV-1a hash.</summary>
     private static ulong Fnv1A(ReadOnlySpan<byte> bytes)
     {
         var hash = 0xCBF2_9CE4_8422_2325;

@@ -6,7 +6,8 @@ namespace Kvorum.Server.Etcd.Snapshots;
 internal sealed class SnapshotCheck(FileStream file, string path, BoltReader database)
 {
     /// <summary>
-    /// A database is a multiple of this size, so the remainder of a file's length shows whether a hash is appended.
+    /// The length of a database is always a multiple of this size. The file length modulo this size therefore shows
+    /// whether a hash has been appended.
     /// </summary>
     private const int SectorBytes = 512;
 

@@ -87,10 +87,13 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         Directory.Exists(log) && Directory.EnumerateFiles(log, "*.wal").Any() && RestoredLog.Read(log) is null;
 
     /// <summary>
-    /// Whether a database found in an archive lies inside a Kvorum node's data directory. It is then only that node's
-    /// initial state, and lacks its later writes. The exception is a member/snap/db that the node has not converted.
+    /// Whether a database file found in an archive lies inside a Kvorum node's data directory. Such a file holds only
+    /// the state that the node started from, and lacks the node's later writes. The result is false for an etcd
+    /// database (member/snap/db) that the node has not converted yet.
     /// </summary>
-    /// <param name="metadataFiles">The entries named member.json, identity or etcd-restore.</param>
+    /// <param name="metadataFiles">
+    /// The paths of the archive's entries named member.json, identity or etcd-restore.
+    /// </param>
     private static bool IsOutdated(string database, HashSet<string> metadataFiles) => metadataFiles
         .Where(metadataFile => metadataFile.EndsWith($"/{DataPathCheck.MemberFileName}", StringComparison.Ordinal))
         .Select(metadataFile => metadataFile[..^DataPathCheck.MemberFileName.Length])
@@ -131,7 +134,8 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         var database = Directory.Exists(path) ? DataPathCheck.EtcdDatabaseIn(path) : path;
         if (database is null)
         {
-            // If only etcd's user may read the directory, listing it throws the more helpful permission error.
+            // List the directory before reporting the error below. If only etcd's user may read the directory, the
+            // listing throws a permission error, which is more helpful.
             var isEmpty = !Directory.EnumerateFileSystemEntries(path).Any();
             throw new InvalidDataException(
                 $"{path}: expected a snapshot or a data directory of etcd, found " + (DataPathCheck.HoldsNode(path)
