@@ -1,2 +1,2 @@
-// Tests mostly wait for elections and leases, so four classes fit on two cores.
-[assembly: CollectionBehavior(MaxParallelThreads = 4)]
+// Tests mostly wait for elections and leases, so six classes fit on two cores.
+[assembly: CollectionBehavior(MaxParallelThreads = 6)]
