@@ -48,7 +48,7 @@ internal sealed class Staging(Database database) : IDisposable
 
     /// <summary>
     /// The key of the last row that <see cref="Get"/> returned from the scan cache, <c>_scanned</c>. It is reset to
-    /// null when that row is deleted or any other change is staged.
+    /// null when that row is deleted or another change is staged, except by <c>PutLater</c>.
     /// </summary>
     private byte[]? _taken;
 

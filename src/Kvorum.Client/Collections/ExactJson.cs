@@ -93,8 +93,8 @@ internal sealed class ExactJson<T>
 
         foreach (var member in type.Properties.Where(member => JsonMembers.IsMarked(type, member)))
         {
-            // Guard only fields. A property is serialized even if it has such an ignore attribute, so the first
-            // serialization has already read it.
+            // Only fields need this check. A property is stored even if it has an attribute such as [IgnoreDataMember],
+            // so the normal serialization, which runs before this one, has already read it.
             if (member is { Get: { } get, AttributeProvider: not PropertyInfo })
             {
                 member.Get = owner => RefuseLazySequence(get(owner));

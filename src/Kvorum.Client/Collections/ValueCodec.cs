@@ -23,7 +23,8 @@ internal sealed class ValueCodec<T>
         : _serializer.Serialize(value);
 
     /// <param name="isStored">
-    /// False if the member is only looked up or removed, which skips the round-trip check.
+    /// True if the set element will be stored. False if it is only looked up or removed; the check that it survives a
+    /// JSON round trip is then skipped.
     /// </param>
     public MemberBytes EncodeMember(T member, bool isStored) =>
         member is not null && _serializer is JsonValueSerializer<T> serializer

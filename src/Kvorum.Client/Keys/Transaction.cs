@@ -140,9 +140,9 @@ public sealed class Step
 /// <param name="Succeeded">Every condition held.</param>
 /// <param name="Revision">The store's revision after the transaction.</param>
 /// <param name="Steps">
-/// One result for each step of the branch taken, in order. The list is empty if a response larger than 64 KiB was lost
-/// and the call was retried. For such a large response, the cluster remembers only that the transaction was applied,
-/// not the results of its steps.
+/// One result for each step of the branch taken, in order. The cluster does not store a response larger than 64 KiB for
+/// retries. If such a response is lost, the node rebuilds the results from the keys' history. If it cannot, the call
+/// fails although the transaction was applied.
 /// </param>
 public sealed record TransactionResult(bool Succeeded, long Revision, IReadOnlyList<StepResult> Steps)
 {

@@ -79,8 +79,8 @@ public class HeldLock : IAsyncDisposable
         var result = await _client.CommitAsync(transaction.OnlyWhile(IsHeld), options, cancel).ConfigureAwait(false);
         if (result.Succeeded || result.Steps.Count == 0)
         {
-            // A retried transaction returns no step results if the original response was too large for the cluster to
-            // cache. In that case the lock must have been held, because the response for a lost lock is always small.
+            // A response without step results can only stand for one that was too large for the cluster to store for a
+            // retry. The lock must then have been held, because the response for a lost lock is always small.
             return result;
         }
 

@@ -101,8 +101,8 @@ internal sealed class KeyWorkload(
             return Sized("sized", SizeScale.Draw(random, SizedBytesMin, WatchEvent.VerbatimBytesMax));
         }
 
-        // The cases with appends come last, so that gRPC clients can exclude them with a lower bound for the random
-        // number. etcd's API has no append.
+        // etcd's gRPC API has no append. The append cases (8 to 11) come last, so gRPC clients skip them by drawing a
+        // number below 8.
         return random.Next(!writes ? 3 : isRest ? 12 : 8) switch
         {
             0 => [Read(key)],

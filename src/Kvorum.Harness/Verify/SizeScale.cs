@@ -23,9 +23,9 @@ internal static class SizeScale
     private const int EnvelopeBytesMax = 64;
 
     /// <summary>
-    /// The sizes at which the code's behaviour changes: every buffer size and size limit, up to the maximum size of a
-    /// value. Most are powers of two, as are the sizes at which a varint needs another byte. SizeScaleTests fails if
-    /// the code has such a constant that is missing here.
+    /// The sizes worth testing: powers of two, which include those at which a varint needs another byte, and the buffer
+    /// sizes and limits that apply to keys, values and responses. SizeScaleTests fails if such a constant of 1 KiB or
+    /// more is missing here.
     /// </summary>
     public static IReadOnlyList<int> Boundaries { get; } =
     [

@@ -23,8 +23,8 @@ public sealed class LogMarks
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The interval for sampling the commit index. An entry that is still unapplied one to two intervals after this
-    /// node learned of its commit is "late": its apply time says nothing about its commit time.
+    /// How often the commit index is sampled. Entries that were committed at the previous sample and are still not
+    /// applied count as late, so their apply time is not used to estimate their commit time.
     /// </summary>
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(500);
 

@@ -118,8 +118,8 @@ public sealed record ReceiveProgress(NodeId Peer) : Input;
 /// log. If the input names this node as ineligible, this node neither votes nor campaigns.
 /// </summary>
 /// <param name="MayVote">
-/// Whether the peer may vote. This is used only while the membership records no incarnation (id of a data directory)
-/// for the peer.
+/// Whether the peer may vote. It decides only while the membership records no incarnation (id of a data directory) for
+/// the peer. In either case, a change to false makes the leader forget the peer's replication progress.
 /// </param>
 /// <param name="Incarnation">
 /// The id of the peer's current data directory, or 0 if unknown. If the membership records an incarnation, the two must

@@ -36,7 +36,10 @@ internal sealed class LogShipper(ArchiveTarget target)
     private ulong _term;
     private Timeline? _timeline;
 
-    /// <summary>The newest file in the archive; null until the archive's files have been listed.</summary>
+    /// <summary>
+    /// The newest file of the archive's current timeline. It is null until the files have been listed, and after this
+    /// node loses leadership.
+    /// </summary>
     private ArchiveFile? _tip;
     private int _filesInGroup;
     private long _writtenAt;

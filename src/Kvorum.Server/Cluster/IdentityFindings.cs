@@ -71,7 +71,10 @@ internal sealed class IdentityFindings(ServerOptions options, MemberMetadata met
         Nodes = [metadata.Name],
     };
 
-    /// <summary>The finding for a peer whose data directory belongs to another cluster with the same ids.</summary>
+    /// <summary>
+    /// Creates the finding for a peer that has the expected ids, but whose data directory belongs to a different
+    /// cluster that was created with the same settings.
+    /// </summary>
     /// <param name="hasLeader">
     /// Whether this node has a leader. If so, the advice is to replace the peer's directory.
     /// </param>

@@ -134,8 +134,8 @@ internal sealed class IdentityMonitor(
     }
 
     /// <summary>
-    /// Suspends client requests while a larger cluster lists this single node as its member, and resumes them when no
-    /// member of that cluster responds any more.
+    /// Suspends client requests while this node runs as a single-node cluster although a larger cluster lists it as a
+    /// member. Resumes them once no member of that cluster responds.
     /// </summary>
     /// <param name="larger">A member of the larger cluster that lists this node; null if none has responded.</param>
     private void PauseFor(Respondent? larger)

@@ -19,8 +19,9 @@ internal static class SettingFindings
 
     private static Finding? Latency(Checkup checkup)
     {
-        // Use the round-trip times measured by a node that was leader in both probes. There may be no such node,
-        // because high latency keeps causing elections. In that case use the older measurements of former leaders.
+        // Prefer the round-trip times of a node that was leader, in the same term, in both of the checkup's status
+        // probes. High latency can cause repeated elections, so there may be no such node. In that case, use the times
+        // that any node measured when it was leader.
         var leader = checkup.Responding.FirstOrDefault(
             node => node.IsLasting(report => report.IsLeader && report.Term == node.Now.Term));
         var timeoutMs = checkup.Responding.Select(node => node.Now.ElectionTimeoutMs).Where(ms => ms > 0)

@@ -63,7 +63,9 @@ internal sealed class PeerConnection
             }
             catch (OutOfMemoryException)
             {
-                _received.Writer.Complete(); // No thread could start. The input ends, and the peer dials again.
+                // The reader thread could not be started. Signal the end of input, so that the connection closes and
+                // the peer reconnects.
+                _received.Writer.Complete();
             }
 
             return _received.Reader;

@@ -1,6 +1,6 @@
 namespace Kvorum.Server;
 
-/// <summary>Counts the frames exchanged with one peer. Thread-safe.</summary>
+/// <summary>Counts the bytes exchanged with one peer, and the frames that were dropped. Thread-safe.</summary>
 internal sealed class PeerTraffic
 {
     private long _bytesSent;

@@ -8,7 +8,8 @@ namespace Kvorum.Server;
 /// <summary>Validates the remote certificate of one TLS handshake, and records the reason for a rejection.</summary>
 /// <remarks>
 /// It checks the issuer, validity period, key usage, allowed names and revocation list, and for outgoing connections
-/// the host name. No check uses the network.
+/// the host name. An outgoing connection with automatic certificates and no CA file skips these checks. No check uses
+/// the network.
 /// </remarks>
 internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
 {

@@ -2,7 +2,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>Keeps a node from starting an empty store in a directory that the operator did not mean.</summary>
+/// <summary>
+/// Checks the data directory's path, so that a mistyped path does not start the node with an empty store.
+/// </summary>
 internal static class DataPathCheck
 {
     public const string MemberFileName = "member.json";

@@ -147,7 +147,10 @@ public sealed class KvorumOptions
     /// <summary>Tokens, password hashing, the audit log, and credentials for joining.</summary>
     public AuthOptions Auth { get; set; } = new();
 
-    /// <summary>The bytes of log after which a snapshot is taken. Default: 256 MiB.</summary>
+    /// <summary>
+    /// The number of bytes by which the log may grow before a snapshot is taken. Low disk space lowers this limit. With
+    /// the memory engine, the log must also have grown by the size of the last snapshot. Default: 256 MiB.
+    /// </summary>
     public long SnapshotLogBytes { get; set; } = Defaults.SnapshotLogBytes;
 
     /// <summary>

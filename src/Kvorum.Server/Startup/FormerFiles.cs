@@ -24,7 +24,9 @@ internal sealed class FormerFiles(ServerOptions options)
 
     private readonly FileDisk _disk = new();
 
-    /// <summary>A move was interrupted, and must be finished before the directory is used.</summary>
+    /// <summary>
+    /// Whether <c>MoveAside</c> was interrupted. If so, it must be completed before the data directory is used.
+    /// </summary>
     public bool IsBeingMoved => Directory.Exists(Path.Combine(options.DataPath, Staging));
 
     /// <summary>A deletion was interrupted, and must be finished before the directory is used.</summary>

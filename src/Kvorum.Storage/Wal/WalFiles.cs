@@ -213,8 +213,9 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
     }
 
     /// <returns>
-    /// True if the spare segment was renamed to <paramref name="name"/> and has the right size. A spare of an outdated
-    /// size is renamed too, but the result is false, so that the caller fills it again.
+    /// True if the preallocated spare file was renamed to <paramref name="name"/> and is ready for use. False if the
+    /// caller must create and fill the file itself. A spare that was allocated for another segment size is renamed even
+    /// then, and the caller overwrites it.
     /// </returns>
     private bool TryTakeSpare(ulong sequence, long size, string name)
     {

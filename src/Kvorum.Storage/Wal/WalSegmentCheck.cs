@@ -83,7 +83,8 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
 
     /// <summary>
     /// Searches past the invalid bytes for a record that was written after those bytes had been synced, and throws if
-    /// it finds one. Such a record proves that the invalid bytes are corruption rather than a torn write.
+    /// it finds one. Such a record proves that the invalid bytes are corruption rather than a torn write. The method
+    /// also throws if the search exceeds its work limit.
     /// </summary>
     private void SearchForProof()
     {
