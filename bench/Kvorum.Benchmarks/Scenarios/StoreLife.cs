@@ -37,11 +37,11 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
     }
 
     /// <summary>Runs only the two steps in which RocksDB is furthest behind etcd, and those that they need.</summary>
-    public async Task RunReplayAndRevocationAsync()
+    public async Task RunReplayAndRevocationAsync(int leasedKeys)
     {
         var filled = await FillAndOverwriteAsync();
         await ReplayAsync(filled);
-        await RevokeAsync();
+        await RevokeAsync("revoke", leasedKeys);
     }
 
     public void Dispose()
@@ -84,11 +84,11 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
     private Task ReplayAsync(long revision) =>
         StepAsync("replay-history", cancel => _caller.WatchAsync(Prefix(All), revision + 1, keys, cancel));
 
-    private async Task RevokeAsync()
+    private async Task RevokeAsync(string step, int leasedKeys)
     {
         var lease = await _caller.GrantAsync(seconds: 3_600);
-        await WriteAsync(keys / 5, i => Put($"/leased{KeyOf(i)}", "x", lease), CancellationToken.None);
-        await StepAsync("revoke-a-fifth", _ => _caller.RevokeAsync(lease));
+        await WriteAsync(leasedKeys, i => Put($"/leased{KeyOf(i)}", "x", lease), CancellationToken.None);
+        await StepAsync(step, _ => _caller.RevokeAsync(lease));
     }
 
     private async Task ReadHistoryAsync(long revision)
@@ -129,7 +129,7 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
 
     private async Task DeleteAsync()
     {
-        await RevokeAsync();
+        await RevokeAsync("revoke-a-fifth", keys / 5);
         await StepAsync("delete-half", async _ => Expect(keys / 2, await _caller.DeleteAsync(KindOf(0), KindOf(5))));
         await StepAsync(
             "first-key-20", cancel => RepeatAsync(Callers, 20, _ => _caller.RangeAsync(Prefix(All, limit: 1)), cancel));
