@@ -64,7 +64,6 @@ internal sealed record ClientClaim(
 
 /// <summary>The item counts of a work queue.</summary>
 /// <param name="Depth">The number of items, including those that are taken by a consumer or delayed.</param>
-/// <param name="Depth">The number of items, including those that are taken by a consumer or delayed.</param>
 /// <param name="Partial">
 /// Whether only part of the queue was read. The counts are then lower bounds, and there may be an item older than
 /// <c>Oldest</c>.
