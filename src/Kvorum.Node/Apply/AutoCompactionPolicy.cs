@@ -8,6 +8,7 @@ namespace Kvorum.Node;
 /// The policy always chooses the newest revision that is old enough to discard, regardless of what was proposed before.
 /// A change of leader therefore never causes history to be compacted too early, and a lost proposal is made again.
 /// </remarks>
+/// <param name="ageTicks">The age up to which history is kept; null for no retention by age.</param>
 /// <param name="revisions">The number of recent revisions to keep; null for no retention by count.</param>
 internal sealed class AutoCompactionPolicy(long? ageTicks, long? revisions, long ticksPerSecond)
 {

@@ -7,6 +7,7 @@ namespace Kvorum.Server.Rest;
 /// keeps the largest groups. The scan runs incrementally, through calls to <c>Step</c>. A group's keys are adjacent, so
 /// only one running total is needed at a time. The values themselves are not read.
 /// </summary>
+/// <param name="from">The first key to count; empty for all.</param>
 internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, byte[] from)
 {
     /// <summary>
