@@ -21,7 +21,7 @@ internal sealed record ReleasedData(
     {
         "0.1" => new(release, 9012, 5000, 371, "leased", []),
         "0.2" => new(release, 925, 100, 184, "app/leased", ["app", "root"]),
-        "0.3" or "0.4" or "0.5" => new(release, 925, 100, 184, "app/leased", ["app", "root"])
+        "0.3" or "0.4" or "0.5" or "0.6" => new(release, 925, 100, 184, "app/leased", ["app", "root"])
         {
             Quotas = ["app/: 920280 of 67108864 bytes, 182 of 100000 keys", "app: 100 leases"],
         },

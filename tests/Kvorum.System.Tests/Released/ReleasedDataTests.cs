@@ -32,6 +32,8 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         { "0.4", "rocksdb", 1171956684u, 0x742e013d3b5c601a },
         { "0.5", "memory", 105143839u, 0x11a1a25e5de64f9a },
         { "0.5", "rocksdb", 326605006u, 0x3c0d6b0dd8e2037f },
+        { "0.6", "memory", 1655941433u, 0x4701182942b7c948 },
+        { "0.6", "rocksdb", 3238198624u, 0x5adde019e1039540 },
     };
 
     public static TheoryData<string, string, uint, long> Archives =>
