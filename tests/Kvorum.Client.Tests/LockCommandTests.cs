@@ -41,6 +41,50 @@ public sealed class LockCommandTests(ClusterFixture nodes)
         Assert.Contains("'no-such-program' could not be started", missing.Errors, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("env", 0)]
+    [InlineData("nohup", 1)]
+    public async Task A_terminals_signals_leave_the_lock_and_the_command_alone(string launcher, int ignoredMask)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Needs /proc.");
+        const string Script =
+            "for s in HUP QUIT INT HUP; do kill -$s $PPID; done; grep SigIgn /proc/$$/status; cat; exit 7";
+        using var run = KvorumProcess.Start(
+            "env",
+            [
+                "--default-signal", launcher, KvorumProcess.Binary, "lock", $"cli/{launcher}", "--endpoints",
+                nodes.Cluster.Nodes[0].ClientUrl, "--", "sh", "-c", Script,
+            ],
+            new Dictionary<string, string>());
+        await WritesAsync(run, "SigIgn");
+
+        Assert.Null(await new DistributedLock(nodes.Client, $"cli/{launcher}").TryAcquireAsync(TimeSpan.Zero));
+        await run.FeedAsync([]);
+
+        Assert.Equal(7, await run.WaitForExitAsync(Wait.Usual));
+        Assert.EndsWith($"{ignoredMask}", run.Output, StringComparison.Ordinal);
+        Assert.Equal(0, await nodes.Client.CountAsync(KeyRange.Prefix($"cli/{launcher}/")));
+    }
+
+    [Fact]
+    public async Task A_lost_lock_stops_its_command_even_if_stderr_fails()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Needs /dev/full.");
+        using var run = KvorumProcess.Start(
+            "sh",
+            [
+                "-c", "exec \"$@\" 2>/dev/full", "sh", KvorumProcess.Binary, "lock", "cli/mute", "--endpoints",
+                nodes.Cluster.Nodes[0].ClientUrl, "--", "sh", "-c", "trap 'echo stopped' TERM; echo runs; read line",
+            ],
+            new Dictionary<string, string>());
+        await WritesAsync(run, "runs");
+
+        await nodes.Client.DeleteAsync(KeyRange.Prefix("cli/mute/"));
+
+        Assert.Equal(1, await run.WaitForExitAsync(Wait.Usual));
+        Assert.Equal("runs\nstopped", run.Output);
+    }
+
     [Fact]
     public async Task A_holder_that_was_paused_for_too_long_stops_its_command()
     {

@@ -24,11 +24,15 @@ internal static partial class LockedCommand
     /// </exception>
     public static async Task<int> RunAsync(IReadOnlyList<string> command, HeldLock held)
     {
+        // Ignore the terminal's signals here: it delivers them to the command, which decides how to react.
+        using var interrupt = Ignore(PosixSignal.SIGINT);
+        using var quit = Ignore(PosixSignal.SIGQUIT);
+        using var hangUp = Ignore(PosixSignal.SIGHUP);
+
+        // Release the lock while they are still ignored, because a closed terminal sends SIGHUP twice.
+        await using var release = held.ConfigureAwait(false);
         using var process = Start(command, held);
         Task stopping = Task.CompletedTask;
-
-        // Ignore Ctrl-C here: the terminal delivers it to the command, which decides how to react.
-        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal => signal.Cancel = true);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, signal =>
         {
             signal.Cancel = true;
@@ -43,12 +47,23 @@ internal static partial class LockedCommand
         }
         catch (OperationCanceledException)
         {
-            await Console.Error.WriteLineAsync($"Lost {held}: stopping '{command[0]}'.").ConfigureAwait(false);
+            try
+            {
+                await Console.Error.WriteLineAsync($"Lost {held}: stopping '{command[0]}'.").ConfigureAwait(false);
+            }
+            catch (IOException)
+            {
+                Console.SetError(TextWriter.Null); // The terminal is closed, but the command must still be stopped.
+            }
+
             await StopAsync(process).ConfigureAwait(false);
             await ended.ConfigureAwait(false);
             throw LockOptions.Lost(held);
         }
     }
+
+    private static PosixSignalRegistration Ignore(PosixSignal signal) =>
+        PosixSignalRegistration.Create(signal, context => context.Cancel = true);
 
     private static Process Start(IReadOnlyList<string> command, HeldLock held)
     {
