@@ -46,6 +46,7 @@ internal static class CommandLine
         AppendCommand.Create(),
         Also(DelCommand.Create(), "delete"),
         WatchCommand.Create(),
+        HistoryCommand.Create(),
         TxnCommand.Create(),
         LeaseCommand.Create(),
         CompactCommand.Create(),

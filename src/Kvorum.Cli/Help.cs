@@ -149,6 +149,8 @@ internal static partial class Help
         kvorum verify mutants --mutants 1-24  # needs a build with -p:Mutants=true
         kvorum watch greeting
         kvorum watch settings/ --prefix --from 1 --output json
+        kvorum history greeting
+        kvorum history greeting --limit 5 --output json
         kvorum txn <<< $'mod("seat") = "0"\n\nput seat Ada\n\nget seat\n'  # if absent
         kvorum txn <<< '{"then": [{"put": {"key": "a", "value": "1"}},
           {"get": {"prefix": ""}}]}'

@@ -27,6 +27,7 @@ internal sealed class HelpPage : SynchronousCommandLineAction
           del KEY                 Delete a key, or several with --prefix
           append KEY ITEM         Add an item to a key's list
           watch KEY               Print changes as they happen
+          history KEY             Show a key's earlier values
           status                  Show the nodes and the leader
           shell                   Run commands interactively
 

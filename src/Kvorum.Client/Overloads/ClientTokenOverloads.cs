@@ -281,6 +281,16 @@ public static class ClientTokenOverloads
         this KvorumClient client, KeyRange range, ReadOptions? options, in CancellationToken cancellationToken) =>
         client.ScanAsync(range, options, cancel: cancellationToken);
 
+    /// <inheritdoc cref="KvorumClient.ReadHistoryAsync"/>
+    public static IAsyncEnumerable<KeyValue> ReadHistoryAsync(
+        this KvorumClient client, Bytes key, in CancellationToken cancellationToken) =>
+        client.ReadHistoryAsync(key, cancel: cancellationToken);
+
+    /// <inheritdoc cref="KvorumClient.ReadHistoryAsync"/>
+    public static IAsyncEnumerable<KeyValue> ReadHistoryAsync(
+        this KvorumClient client, Bytes key, ReadOptions? options, in CancellationToken cancellationToken) =>
+        client.ReadHistoryAsync(key, options, cancel: cancellationToken);
+
     /// <inheritdoc cref="KvorumClient.UpdateMemberAsync"/>
     public static Task UpdateMemberAsync(
         this KvorumClient client, ulong id, Uri peerUrl, in CancellationToken cancellationToken) =>
