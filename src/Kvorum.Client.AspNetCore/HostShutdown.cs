@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 
 namespace Kvorum.Client;
@@ -9,7 +10,7 @@ namespace Kvorum.Client;
 /// them. Otherwise the service container would release the locks by disposing the clients, while work that relies on
 /// those locks may still be running.
 /// </summary>
-internal sealed class HostShutdown : IHostedLifecycleService
+internal sealed class HostShutdown(ReleaseWait releases) : IHostedLifecycleService
 {
     private readonly ConcurrentBag<KvorumClient> _clients = [];
 
@@ -19,6 +20,8 @@ internal sealed class HostShutdown : IHostedLifecycleService
         {
             return;
         }
+
+        services.TryAddSingleton(_ => new ReleaseWait(TimeProvider.System));
 
         // Insert this hosted service first. Services stop in reverse order, so it stops last. Code that resolves a
         // single IHostedService also still gets the application's own, because the last registration wins.
@@ -47,7 +50,7 @@ internal sealed class HostShutdown : IHostedLifecycleService
     /// <param name="cancellationToken">
     /// Already cancelled if the host timed out waiting for its services to stop.
     /// </param>
-    public Task StoppedAsync(CancellationToken cancellationToken)
+    public async Task StoppedAsync(CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
         {
@@ -55,8 +58,10 @@ internal sealed class HostShutdown : IHostedLifecycleService
             {
                 client.LeaveLocksToExpire();
             }
-        }
 
-        return Task.CompletedTask;
+            // One open request can use up the timeout before the other services are told to stop. Let the work that
+            // ends promptly release its locks, because a release after the client's disposal is ignored.
+            await releases.WaitAsync(_clients).ConfigureAwait(false);
+        }
     }
 }

@@ -90,6 +90,9 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     /// </summary>
     internal bool IsClosingLate => IsClosing && _leases.LeavesLocks;
 
+    /// <inheritdoc cref="ClientLeases.HoldsLocks"/>
+    internal bool HoldsLocks => !IsClosing && _leases.HoldsLocks();
+
     /// <summary>Reads a key.</summary>
     /// <returns>Null if the key does not exist.</returns>
     public async Task<KeyValue?> GetAsync(Bytes key, ReadOptions? options = null, CancellationToken cancel = default)

@@ -111,13 +111,68 @@ public sealed class ShutdownTests(ClusterFixture nodes)
         Assert.Equal(2, again.Attempt);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_late_stop_waits_until_the_release_or_for_a_second(bool releases)
+    {
+        var clock = new TestClock();
+        using var host = await StartAsync(clock);
+        var client = host.Services.GetRequiredService<KvorumClient>();
+        await using var held = await new DistributedLock(client, _name, Hour).AcquireAsync();
+
+        var stopping = host.StopAsync(new CancellationToken(canceled: true));
+        await Wait.UntilAsync("the wait", Wait.Usual, () => clock.TimestampReads > 2);
+        Assert.False(stopping.IsCompleted);
+        var releasing = releases ? held.DisposeAsync().AsTask() : Task.CompletedTask;
+        clock.Advance(TimeSpan.FromSeconds(releases ? 0 : 1));
+        await stopping.WaitAsync(Wait.Usual);
+        await host.StopAsync(new CancellationToken(canceled: true)).WaitAsync(Wait.Usual);
+        await client.DisposeAsync();
+        await releasing;
+
+        Assert.Equal(releases ? 0 : 1, await CountAsync("/"));
+    }
+
+    [Fact]
+    public async Task A_late_stop_does_not_wait_for_leases_that_protect_no_work()
+    {
+        using var host = await StartAsync(new TestClock()); // On this clock, the second never ends.
+        var client = host.Services.GetRequiredService<KvorumClient>();
+        await using var tied = await client.GrantLeaseAsync(Hour, new LeaseOptions { EndsWithClient = true });
+        await (await new KvorumDistributedLock(_name, client, own => own.Expiry(Hour)).AcquireAsync()).DisposeAsync();
+
+        await host.StopAsync(new CancellationToken(canceled: true)).WaitAsync(Wait.Usual);
+
+        Assert.False(client.HoldsLocks);
+    }
+
+    [Fact]
+    public async Task A_container_with_a_dictionary_can_be_disposed_synchronously()
+    {
+        var services = new ServiceCollection().AddSingleton(_other).AddKvorumDictionary<int>(_name)
+            .BuildServiceProvider();
+        await using var changes = services.GetRequiredService<DistributedDictionary<int>>().Changes()
+            .GetAsyncEnumerator();
+        var next = changes.MoveNextAsync().AsTask();
+
+        services.Dispose();
+
+        Assert.False(await next.WaitAsync(Wait.Usual));
+    }
+
     private Task<long> CountAsync(string suffix) => _other.CountAsync(KeyRange.Prefix(_name + suffix));
 
-    private async Task<IHost> StartAsync()
+    private async Task<IHost> StartAsync(TestClock? clock = null)
     {
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Services.AddKvorumClient(_other.Options with { DisposalWait = Wait.Usual })
             .AddKvorumQueue<int>(_name, ttl: Hour);
+        if (clock is not null)
+        {
+            builder.Services.AddSingleton(new ReleaseWait(clock));
+        }
+
         var host = builder.Build();
         await host.StartAsync();
         return host;

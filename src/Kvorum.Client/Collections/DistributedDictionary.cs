@@ -26,7 +26,8 @@ namespace Kvorum.Client;
 /// Reading its value throws <see cref="KvorumUnreadableValueException"/>.</para>
 /// </remarks>
 [SuppressMessage("Design", "CA1000", Justification = "Opened by its type, as a constructor would be.")]
-public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<string, TValue>, IAsyncDisposable
+public sealed partial class DistributedDictionary<TValue>
+    : IReadOnlyDictionary<string, TValue>, IAsyncDisposable, IDisposable
     where TValue : notnull
 {
     private const int PrintedEntriesMax = 100;
@@ -192,6 +193,9 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
         _copy.End(reason: null);
         _stop.Dispose();
     }
+
+    /// <inheritdoc cref="DisposeAsync"/>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     private async Task BeginAsync(CancellationToken cancel)
     {

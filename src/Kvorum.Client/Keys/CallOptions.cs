@@ -104,6 +104,13 @@ public sealed record LeaseOptions : CallOptions
     public bool ProtectsWork { get; init; }
 
     /// <summary>
+    /// For a lease that is kept between locks: returns whether no lock uses it now. A host does not wait for the
+    /// release of an idle lease.
+    /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public Func<bool>? IsIdle { get; init; }
+
+    /// <summary>
     /// Also sends the grant to the other endpoints if the first has not responded within 400 ms, and uses the earliest
     /// response. Locks set this, so that one unresponsive node does not use up a short acquisition timeout.
     /// </summary>

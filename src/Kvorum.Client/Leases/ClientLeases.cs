@@ -23,10 +23,8 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     private readonly object _lock = new();
     private readonly Queue<long> _waiting = [];
 
-    /// <summary>
-    /// The leases to revoke when the client is disposed, each with an action that must complete before its revocation.
-    /// </summary>
-    private readonly Dictionary<long, Func<Task>> _ending = [];
+    /// <summary>The leases to revoke when the client is disposed.</summary>
+    private readonly Dictionary<long, Ending> _ending = [];
 
     /// <summary>
     /// The leases that were deliberately not revoked when the client was disposed, so that they expire instead. Later
@@ -48,20 +46,20 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         var id = DrawId();
         var asked = invoker.Time.GetTimestamp();
         var granted = await GrantAsync(id, ttl, options, cancel).ConfigureAwait(false);
-        var lease = new Lease(invoker, this, id, granted, asked);
+        var lease = new Lease(invoker, this, id, granted, asked) { IsIdle = (options as LeaseOptions)?.IsIdle };
         if (options is LeaseOptions { ProtectsWork: true })
         {
             lease.Protect(Nothing);
         }
 
-        Assign(id, options is LeaseOptions { EndsWithClient: true } ? () => PrepareEndAsync(lease) : null);
+        Assign(id, options is LeaseOptions { EndsWithClient: true } ? new(() => PrepareEndAsync(lease), lease) : null);
         return lease;
     }
 
     public async Task<long> GrantFixedAsync(long id, TimeSpan ttl, CallOptions? options, CancellationToken cancel)
     {
         await GrantAsync(id, ttl, options, cancel).ConfigureAwait(false);
-        Assign(id, beforeEnd: null);
+        Assign(id, ending: null);
         return id;
     }
 
@@ -72,7 +70,7 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     {
         lock (_lock)
         {
-            _ending.TryAdd(id, Nothing);
+            _ending.TryAdd(id, new(Nothing));
         }
 
         if (!await TryRevokeAsync(id).ConfigureAwait(false))
@@ -92,7 +90,7 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
                 return;
             }
 
-            _ending.TryAdd(id, Nothing);
+            _ending.TryAdd(id, new(Nothing));
             _waiting.Enqueue(id);
             if (_waiting.Count == 1)
             {
@@ -112,6 +110,18 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         }
     }
 
+    /// <summary>Whether a lock, leadership or queue item is held, or its release is not yet confirmed.</summary>
+    public bool HoldsLocks()
+    {
+        Ending[] ending;
+        lock (_lock)
+        {
+            ending = [.. _ending.Values];
+        }
+
+        return ending.Any(one => one.Lease is { OnClosing: not null } lease && lease.IsIdle?.Invoke() is not true);
+    }
+
     /// <inheritdoc cref="KvorumClient.LeaveLocksToExpire"/>
     public void LeaveLocksToExpire() => _leavesLocks = true;
 
@@ -123,7 +133,7 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     public Task CloseAsync(TimeSpan limit)
     {
         invoker.BeginClosing();
-        KeyValuePair<long, Func<Task>>[] ending;
+        KeyValuePair<long, Ending>[] ending;
         lock (_lock)
         {
             ending = [.. _ending];
@@ -132,7 +142,8 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         // Each lease has an action that must complete before the lease is revoked. Start all these actions, and first
         // revoke the leases whose action has already completed. That way, a hanging grant or callback delays no other
         // lease.
-        var left = ending.Select(one => (Id: one.Key, Ready: one.Value())).OrderBy(one => !one.Ready.IsCompleted);
+        var left = ending.Select(one => (Id: one.Key, Ready: one.Value.Prepare()))
+            .OrderBy(one => !one.Ready.IsCompleted);
         var options = new ParallelOptions { MaxDegreeOfParallelism = ClosingCallsMax };
         return ending.Length == 0 ? Task.CompletedTask : Parallel.ForEachAsync(left.ToList(), options, async (one, _) =>
         {
@@ -154,19 +165,17 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         return Task.WhenAll((onClosing ?? Nothing)(), lease.AnnounceReleaseAsync());
     }
 
-    /// <param name="beforeEnd">
-    /// The action to run before the client's disposal revokes the lease; null if the lease may outlive the client.
-    /// </param>
+    /// <param name="ending">Null if the lease may outlive the client.</param>
     /// <exception cref="ObjectDisposedException">The client is being disposed.</exception>
-    private void Assign(long id, Func<Task>? beforeEnd)
+    private void Assign(long id, Ending? ending)
     {
         lock (_lock)
         {
             RequireOpen();
             _ending.Remove(id);
-            if (beforeEnd is not null)
+            if (ending is not null)
             {
-                _ending.Add(id, beforeEnd);
+                _ending.Add(id, ending);
             }
         }
     }
@@ -190,7 +199,7 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
         cancel.ThrowIfCancellationRequested();
         var sent = new TaskCompletionSource<Task>();
-        Assign(id, sent.Task.Unwrap);
+        Assign(id, new(sent.Task.Unwrap));
         var granting = SendGrantAsync(id, (long)Math.Ceiling(ttl.TotalSeconds), options);
         sent.SetResult(granting);
         try
@@ -309,4 +318,8 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         Forget(id);
         return true;
     }
+
+    /// <param name="Prepare">The action that must complete before the client's disposal revokes the lease.</param>
+    /// <param name="Lease">The lease, if the client renews it.</param>
+    private sealed record Ending(Func<Task> Prepare, Lease? Lease = null);
 }

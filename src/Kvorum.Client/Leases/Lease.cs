@@ -90,6 +90,9 @@ public sealed class Lease : IAsyncDisposable
     /// </summary>
     internal Func<Task>? OnClosing => _onClosing;
 
+    /// <inheritdoc cref="LeaseOptions.IsIdle"/>
+    internal Func<bool>? IsIdle { get; init; }
+
     private bool IsOver => Volatile.Read(ref _isDisposed) != 0 || Lost.IsCancellationRequested;
 
     /// <summary>

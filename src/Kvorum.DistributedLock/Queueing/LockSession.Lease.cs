@@ -92,7 +92,7 @@ internal sealed partial class LockSession
 
     private async Task<Lease> GrantAsync()
     {
-        var options = new LeaseOptions { EndsWithClient = true, ProtectsWork = true, IsHedged = true };
+        var options = new LeaseOptions { EndsWithClient = true, ProtectsWork = true, IsHedged = true, IsIdle = IsIdle };
         var lease = await _client.GrantLeaseAsync(_ttl, options).ConfigureAwait(false);
         lock (_gate)
         {
@@ -103,6 +103,14 @@ internal sealed partial class LockSession
 
         lease.Lost.Register(() => Lose(lease));
         return lease;
+    }
+
+    private bool IsIdle()
+    {
+        lock (_gate)
+        {
+            return _queues.Count == 0;
+        }
     }
 
     private void RevokeIfIdle(Lease lease)
