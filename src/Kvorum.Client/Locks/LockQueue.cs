@@ -73,7 +73,9 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             }
             catch (OperationCanceledException) when (limit.GivenUp.IsCancellationRequested)
             {
-                throw client.TimedOut("No endpoint responded within the wait; nothing is held, and a retry is safe.");
+                throw client.TimedOut(
+                    "No endpoint responded within the wait; nothing is held, and a retry is safe. "
+                    + "A new process under a small CPU limit may need a longer wait for its first call.");
             }
         }
     }

@@ -75,7 +75,8 @@ internal sealed partial class LockSession
         {
             _ = ticket.Queue.IsKnownHeld ? ticket.Admitted.TrySetResult(false) : ticket.Admitted.TrySetException(
                 new KvorumUnavailableException(
-                    "The cluster did not respond until the timeout; nothing is held, and it is safe to retry."));
+                    "The cluster did not respond until the timeout; nothing is held, and it is safe to retry. "
+                    + "A new process under a small CPU limit may need a longer wait for its first call."));
         }
     }
 
