@@ -10,7 +10,11 @@ builder.AddKvorum(options => builder.Configuration.Bind("Kvorum", options));
 builder.Logging.AddFilter("Microsoft.Extensions.Diagnostics.HealthChecks", LogLevel.Error); // Not every probe.
 builder.Services.AddKvorumCache();
 builder.Services.AddKvorumDictionary<Delivery>("receipts");
-builder.Services.AddKvorumWorker<Delivery, DeliveryHandler>("deliveries", attemptsMax: 3);
+builder.Services.AddKvorumWorker<Delivery, DeliveryHandler>("deliveries", options =>
+{
+    options.AttemptsMax = 25; // Over 80 minutes with the default delays.
+    builder.Configuration.Bind("Deliveries", options);
+});
 var app = builder.Build();
 
 // An outage is the caller's cue to retry, and the client has already logged it.
@@ -30,7 +34,8 @@ app.MapHealthChecks("/ready", new HealthCheckOptions { ResultStatusCodes = { [He
 app.MapPost("/deliveries", (Delivery[] deliveries, DistributedQueue<Delivery> queue, CancellationToken cancel) =>
     queue.EnqueueAsync(deliveries, cancel));
 app.MapGet("/deliveries/dead", (DistributedQueue<Delivery> queue, CancellationToken cancel) =>
-    queue.ReadDeadLettersAsync(cancel).Select(letter => letter.Value));
+    queue.ReadDeadLettersAsync(cancel)
+        .Select(letter => new { letter.Value.Item, letter.Value.Count, letter.Error }));
 app.MapGet("/receipts", (DistributedDictionary<Delivery> receipts) => receipts.ToDictionary());
 app.MapGet("/report", async (
     DistributedDictionary<Delivery> receipts, IDistributedCache cache, CancellationToken cancel) =>

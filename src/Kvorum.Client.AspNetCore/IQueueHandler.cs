@@ -8,6 +8,8 @@ public interface IQueueHandler<T>
     /// Processes one item. When this method returns, the item is completed, unless the handler has already completed or
     /// disposed it. If it throws, the attempt counts as failed, except during the host's shutdown.
     /// </summary>
-    /// <param name="cancellationToken">Fires when the item's reservation is lost or the host stops.</param>
+    /// <param name="cancellationToken">
+    /// Fires when the reservation is lost, the host stops, or <see cref="QueueWorkerOptions.JobTimeout"/> passes.
+    /// </param>
     Task HandleAsync(TakenItem<T> item, CancellationToken cancellationToken);
 }

@@ -1,7 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 
 namespace Kvorum.Client;
 
@@ -51,6 +53,47 @@ public static class KvorumWorkers
         where THandler : class, IQueueHandler<T> => Add<T, THandler>(
             services.AddKvorumQueue(name, serializer, attemptsMax, ttl), name, concurrencyMax, hasSettings: true);
 
+    /// <summary>
+    /// Runs a handler for the items of a queue until the host stops, and stores the last error of each dead letter.
+    /// Registers the queue too, unless <c>AddKvorumQueue</c> has. Outages, lost items and failing handlers are logged,
+    /// and do not stop the host.
+    /// </summary>
+    /// <param name="configure">
+    /// Sets or binds the options, which are named after the queue. A wrong value makes the host fail at startup.
+    /// </param>
+    [RequiresUnreferencedCode(Trimming)]
+    [RequiresDynamicCode(Trimming)]
+    public static IServiceCollection AddKvorumWorker<T, [DynamicallyAccessedMembers(Constructors)] THandler>(
+        this IServiceCollection services, string name, Action<QueueWorkerOptions> configure)
+        where T : notnull
+        where THandler : class, IQueueHandler<T> => Add<T, THandler>(
+            CountQueues<T>(services, name) == 0 ? services.AddKvorumQueue<T>(name) : services, name, configure,
+            hasSettings: false);
+
+    /// <inheritdoc cref="AddKvorumWorker{T, THandler}(IServiceCollection, string, Action{QueueWorkerOptions})"/>
+    public static IServiceCollection AddKvorumWorker<T, [DynamicallyAccessedMembers(Constructors)] THandler>(
+        this IServiceCollection services, string name, Action<QueueWorkerOptions> configure,
+        IValueSerializer<T> serializer)
+        where T : notnull
+        where THandler : class, IQueueHandler<T> =>
+        Add<T, THandler>(services.AddKvorumQueue(name, serializer), name, configure, hasSettings: true);
+
+    /// <summary>
+    /// Adds a health check that fails while a worker of <c>AddKvorumWorker</c> cannot work: it is not running, cannot
+    /// read its queue, take items or construct its handler, or all its jobs are past their time limit. Failing jobs do
+    /// not count.
+    /// </summary>
+    /// <param name="failureStatus">The status to report; null for unhealthy.</param>
+    public static IHealthChecksBuilder AddKvorumWorkers(
+        this IHealthChecksBuilder builder, string name = "kvorum-workers", HealthStatus? failureStatus = null,
+        IEnumerable<string>? tags = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.TryAddSingleton<WorkerHealth>();
+        return builder.Add(new HealthCheckRegistration(
+            name, provider => provider.GetRequiredService<WorkerHealth>(), failureStatus, tags));
+    }
+
     private static int CountQueues<T>(IServiceCollection services, string name)
         where T : notnull => services.Count(service =>
             service.IsKeyedService && service.ServiceType == typeof(DistributedQueue<T>)
@@ -63,27 +106,56 @@ public static class KvorumWorkers
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(concurrencyMax, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(concurrencyMax, HandlersMax);
-        services.TryAddScoped<THandler>();
-        return services.AddSingleton<IHostedService>(provider => hasSettings && CountQueues<T>(services, name) > 1
-            ? throw new InvalidOperationException(
-                $"Queue '{name}': expected one registration, found several. AddKvorumWorker registers the queue too, "
-                + "so remove AddKvorumQueue, or give the serializer, attemptsMax and ttl only there.")
-            : new Worker<T, THandler>(
-                provider, provider.GetRequiredKeyedService<DistributedQueue<T>>(name), concurrencyMax));
+        return AddService<T, THandler>(services, name, hasSettings, provider =>
+            new(provider, name, (queue, handler, stop) => queue.ProcessAsync(handler, concurrencyMax, stop)));
     }
 
-    private sealed class Worker<T, THandler>(IServiceProvider provider, DistributedQueue<T> queue, int concurrencyMax)
-        : BackgroundService
+    private static IServiceCollection Add<T, [DynamicallyAccessedMembers(Constructors)] THandler>(
+        IServiceCollection services, string name, Action<QueueWorkerOptions> configure, bool hasSettings)
         where T : notnull
         where THandler : class, IQueueHandler<T>
     {
-        protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-            queue.ProcessAsync(HandleAsync, concurrencyMax, stoppingToken);
-
-        private async Task HandleAsync(TakenItem<T> item, CancellationToken cancel)
+        ArgumentNullException.ThrowIfNull(configure);
+        return AddService<T, THandler>(services.Configure(name, configure), name, hasSettings, provider =>
         {
-            await using var scope = provider.CreateAsyncScope();
-            await scope.ServiceProvider.GetRequiredService<THandler>().HandleAsync(item, cancel).ConfigureAwait(false);
+            var options = OptionsOf(provider, name);
+            return new(provider, name, (queue, handler, stop) => queue.ProcessAsync(options, handler, stop));
+        });
+    }
+
+    private static QueueWorkerOptions OptionsOf(IServiceProvider provider, string name)
+    {
+        var options = provider.GetRequiredService<IOptionsFactory<QueueWorkerOptions>>().Create(name);
+        try
+        {
+            options.Validate();
+            return options;
         }
+        catch (ArgumentException e)
+        {
+            throw new OptionsValidationException(name, typeof(QueueWorkerOptions), [$"Worker '{name}': {e.Message}"]);
+        }
+    }
+
+    private static IServiceCollection AddService<T, [DynamicallyAccessedMembers(Constructors)] THandler>(
+        IServiceCollection services, string name, bool hasSettings,
+        Func<IServiceProvider, WorkerService<T, THandler>> create)
+        where T : notnull
+        where THandler : class, IQueueHandler<T>
+    {
+        services.TryAddScoped<THandler>();
+        return services.AddSingleton<IHostedService>(provider =>
+        {
+            if (hasSettings && CountQueues<T>(services, name) > 1)
+            {
+                throw new InvalidOperationException(
+                    $"Queue '{name}': expected one registration, found several. AddKvorumWorker registers the queue "
+                    + "too, so remove AddKvorumQueue, or give the serializer, attemptsMax and ttl only there.");
+            }
+
+            var worker = create(provider);
+            provider.GetService<WorkerHealth>()?.Add(name, worker.FindProblemAsync);
+            return worker;
+        });
     }
 }

@@ -44,7 +44,7 @@ internal sealed class ShopMachine(string root, int number, int port) : IDisposab
         File.WriteAllText($"{Folder}/settings", Localize(settings));
         const string Script = """
             cd "$0"; rm -rf site; cp -r ../site .; cp settings site/appsettings.Production.json
-            cd site; exec ./shop "$@" >> ../log 2>&1
+            cd site; exec ./shop --Deliveries:AttemptsMax 3 "$@" >> ../log 2>&1
             """;
         _process = KvorumProcess.Start(
             "bash",

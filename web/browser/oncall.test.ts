@@ -78,11 +78,12 @@ test('locks show their holders and waiters, and follow a release', async () => {
 test('queues show their depth, oldest item and dead letters, and a long list says that it is incomplete', async () => {
   const item = (folder: string, digit: string) => `${folder}/${digit.repeat(36)}`;
   for (const key of [item('jobs/items', 'f'), item('jobs/items', '0'), item('jobs/dead', '1'), `jobs/dead/000000000003${'0'.repeat(16)}00000500`]) await putKey(url(), key, `${markup} ${key.at(-1)}`);
+  await putKey(url(), `jobs/errors/000000000003${'0'.repeat(16)}00000500`, `System.Exception: ${markup}`);
   await page.getByRole('tab', { name: 'Queues' }).click();
   await card('jobs').getByText(`${markup} f`).waitFor();
   expect(await card('jobs').textContent()).toMatch(/Depth2 .*Dead letters2/);
   expect(await card('jobs').getByRole('listitem').allTextContents()).toEqual([
-    expect.stringContaining(`after 5 attempts: ${markup} 0`), expect.stringContaining(`: ${markup} 1`)]);
+    expect.stringContaining(`after 5 attempts: ${markup} 0Last error: System.Exception: ${markup}`), expect.stringContaining(`: ${markup} 1`)]);
   await card('jobs').getByText('kvorum dead-letters requeue jobs --all').waitFor();
   await expectUsable('queues');
   await page.getByRole('link', { name: 'Show their keys' }).click();

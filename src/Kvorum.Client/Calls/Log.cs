@@ -75,6 +75,23 @@ internal static partial class Log
         + "parameter, mark it [JsonIgnore], or use another serializer.")]
     public static partial void ValueChanged(this ILogger logger, Type type, string member);
 
+    [LoggerMessage(EventId = 4166, Message =
+        "The handler of queue {Queue} cannot be constructed. The worker pauses, and uses no attempt. Item: {Key}")]
+    public static partial void HandlerNotCreated(
+        this ILogger logger, LogLevel level, Exception? failure, string queue, string key);
+
+    [LoggerMessage(4167, LogLevel.Warning,
+        "Attempt {Attempt} of a job in queue {Queue} exceeded its JobTimeout of {Limit}. Item: {Key}")]
+    public static partial void JobOverdue(this ILogger logger, long attempt, string queue, TimeSpan limit, string key);
+
+    [LoggerMessage(4168, LogLevel.Warning,
+        "Attempt {Attempt} of a job in queue {Queue} finished, but its completion was not confirmed, so it may run "
+        + "again. Item: {Key}")]
+    public static partial void CompletionUnknown(this ILogger logger, long attempt, string queue, string key);
+
+    [LoggerMessage(4169, LogLevel.Warning, "Cannot store the error of the dead letter {Key}: {Problem}")]
+    public static partial void ErrorNotStored(this ILogger logger, string key, string problem);
+
     [LoggerMessage(4170, LogLevel.Warning,
         "The end of attempt {Attempt} of {Key} was not recorded: {Problem} The attempt counts. If any remain, the "
         + "item returns without a delay.")]
@@ -83,8 +100,9 @@ internal static partial class Log
     [LoggerMessage(4171, LogLevel.Warning, "Attempt {Attempt} of a queue's item failed: {Problem}")]
     public static partial void ItemUnreadable(this ILogger logger, long attempt, string problem);
 
-    [LoggerMessage(4172, LogLevel.Warning, "After {Attempts} attempts, an item became the dead letter {Key}.")]
-    public static partial void ItemDied(this ILogger logger, long attempts, string key);
+    [LoggerMessage(4172, LogLevel.Warning,
+        "After {Attempts} attempts, an item became the dead letter {Key}. Item: {ItemKey}")]
+    public static partial void ItemDied(this ILogger logger, long attempts, string key, string itemKey);
 
     [LoggerMessage(4173, LogLevel.Debug, "A queue does without {What}: {Problem}")]
     public static partial void QueueDoesWithout(this ILogger logger, string what, string problem);
@@ -92,12 +110,13 @@ internal static partial class Log
     [LoggerMessage(4174, LogLevel.Warning, "The queue's other items pass {Key}, which cannot be delivered: {Problem}")]
     public static partial void ItemPassed(this ILogger logger, string key, string problem);
 
-    [LoggerMessage(4175, LogLevel.Warning, "Attempt {Attempt} of a job in queue {Queue} failed.")]
-    public static partial void JobFailed(this ILogger logger, Exception failure, long attempt, string queue);
+    [LoggerMessage(4175, LogLevel.Warning, "Attempt {Attempt} of a job in queue {Queue} failed. Item: {Key}")]
+    public static partial void JobFailed(
+        this ILogger logger, Exception failure, long attempt, string queue, string key);
 
     [LoggerMessage(4176, LogLevel.Warning,
-        "Attempt {Attempt} of a job in queue {Queue} was cancelled, because its reservation was lost.")]
-    public static partial void JobLost(this ILogger logger, long attempt, string queue);
+        "Attempt {Attempt} of a job in queue {Queue} was cancelled, because its reservation was lost. Item: {Key}")]
+    public static partial void JobLost(this ILogger logger, long attempt, string queue, string key);
 
     [LoggerMessage(EventId = 4177, Message = "The worker of queue {Queue} cannot take an item; will retry: {Problem}")]
     public static partial void TakeFailed(this ILogger logger, LogLevel level, string queue, string problem);

@@ -6,9 +6,11 @@ public sealed class DeadLetter<T>
     private readonly T? _value;
     private readonly KvorumUnreadableValueException? _failure;
 
-    internal DeadLetter(KeyValue stored, Func<T> decode)
+    internal DeadLetter(KeyValue stored, string? error, LetterErrors errors, Func<T> decode)
     {
         Stored = stored;
+        Error = error;
+        Errors = errors;
         try
         {
             _value = decode();
@@ -32,5 +34,15 @@ public sealed class DeadLetter<T>
     /// </summary>
     public long? Attempts => QueueId.DeadAttemptsOf(Key.Span);
 
+    /// <summary>
+    /// Why the last attempt failed, in at most 1 KiB: usually the exception's type, and its message if
+    /// <see cref="QueueWorkerOptions.StoresErrorMessages"/> is set. A worker with options stores it just after the
+    /// letter. Null if none is stored, or the user may not read <c>NAME/errors/</c>.
+    /// </summary>
+    public string? Error { get; }
+
     internal KeyValue Stored { get; }
+
+    /// <summary>The errors of the queue that the letter came from. Another queue may requeue it.</summary>
+    internal LetterErrors Errors { get; }
 }

@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization.Metadata;
@@ -21,17 +23,17 @@ namespace Kvorum.Client;
 /// <para>Items are keys under <c>NAME/items/</c>, in the order of the queue, so the cost of taking one does not depend
 /// on the backlog. Items that releases up to 0.4 enqueued are found by a scan.</para>
 /// </remarks>
+[SuppressMessage("ApiDesign", "RS0026", Justification = "The type of the first argument tells overloads apart.")]
 public sealed class DistributedQueue<T>
     where T : notnull
 {
-    private const int HandlersMax = 1_000;
-
     private readonly KvorumClient _client;
     private readonly ValueCodec<T> _codec;
     private readonly TimeSpan _ttl;
     private readonly QueueKeys _keys;
     private readonly QueueWriter _writer;
     private readonly QueueConsumer<T> _consumer;
+    private readonly ConcurrentDictionary<QueueWorker<T>, bool> _workers = new();
 
     /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
     /// <param name="ttl">
@@ -101,6 +103,10 @@ public sealed class DistributedQueue<T>
         init => _consumer.Stopping = value;
     }
 
+    /// <summary>Why a running worker of this object cannot work; otherwise null. For health checks.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public string? WorkerProblem => _workers.Keys.Select(worker => worker.Problem).OfType<string>().FirstOrDefault();
+
     /// <summary>Adds an item at the end. Completes when a majority of the nodes has it on disk.</summary>
     public Task EnqueueAsync(T item, CancellationToken cancel = default) => EnqueueAsync([item], cancel);
 
@@ -147,7 +153,7 @@ public sealed class DistributedQueue<T>
     /// The first item cannot be deserialized, and <see cref="AttemptsMax"/> is null. That counts as a failed attempt.
     /// </exception>
     public Task<TakenItem<T>> TakeAsync(CancellationToken cancel = default) =>
-        _consumer.TakeAsync(_ttl, stop: CancellationToken.None, cancel);
+        _consumer.TakeAsync(_ttl, onIdle: null, stop: CancellationToken.None, cancel);
 
     /// <summary>
     /// Runs a handler for each item, at least once, until the token or <see cref="Stopping"/> is cancelled. Then waits
@@ -167,9 +173,29 @@ public sealed class DistributedQueue<T>
     {
         ArgumentNullException.ThrowIfNull(handler);
         ArgumentOutOfRangeException.ThrowIfLessThan(concurrencyMax, 1);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(concurrencyMax, HandlersMax);
-        return new QueueWorker<T>(_client, _keys, stop => _consumer.TakeAsync(_ttl, stop, stop), handler)
-            .RunAsync(concurrencyMax, Stopping, cancellationToken);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(concurrencyMax, QueueWorkerOptions.HandlersMax);
+        var options = new QueueWorkerOptions { ConcurrencyMax = concurrencyMax };
+        return RunAsync(new QueueWorker<T>(_client, _keys, _consumer, _ttl, options, handler), cancellationToken);
+    }
+
+    /// <inheritdoc cref="ProcessAsync(Func{TakenItem{T}, CancellationToken, Task}, int, CancellationToken)"/>
+    /// <param name="options">The settings of this worker, which also stores the errors of its dead letters.</param>
+    /// <exception cref="ArgumentException">An option is invalid; the message names it.</exception>
+    public Task ProcessAsync(
+        QueueWorkerOptions options, Func<TakenItem<T>, CancellationToken, Task> handler,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        ArgumentNullException.ThrowIfNull(handler);
+        options.Validate();
+        var consumer = new QueueConsumer<T>(_client, _keys, new QueueWriter(_client, _keys, options), _codec)
+        {
+            AttemptsMax = options.AttemptsMax ?? AttemptsMax,
+            Stopping = Stopping,
+            Errors = new LetterErrors(_client, _keys, options.StoresErrorMessages),
+        };
+        return RunAsync(
+            new QueueWorker<T>(_client, _keys, consumer, options.Ttl ?? _ttl, options, handler), cancellationToken);
     }
 
     /// <summary>Counts the items, including those that are taken or delayed, but no dead letters.</summary>
@@ -180,10 +206,17 @@ public sealed class DistributedQueue<T>
     public async IAsyncEnumerable<DeadLetter<T>> ReadDeadLettersAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        var letters = _client.ScanAsync(KeyRange.Prefix(_keys.Dead), options: null, cancellationToken);
-        await foreach (var item in letters.ConfigureAwait(false))
+        var errors = new LetterErrors(_client, _keys);
+        var pages = _client.PagesAsync(KeyRange.Prefix(_keys.Dead), new() { SkipsCount = true }, cancellationToken);
+        await foreach (var page in pages.ConfigureAwait(false))
         {
-            yield return new DeadLetter<T>(item, () => _codec.Decode(item.Value, item.Key, item.ModRevision));
+            var texts = await errors.ReadAsync(page.Items, cancellationToken).ConfigureAwait(false);
+            foreach (var item in page.Items)
+            {
+                yield return new DeadLetter<T>(
+                    item, texts.GetValueOrDefault(item.Key), errors,
+                    () => _codec.Decode(item.Value, item.Key, item.ModRevision));
+            }
         }
     }
 
@@ -192,6 +225,25 @@ public sealed class DistributedQueue<T>
     public async Task<bool> RequeueAsync(DeadLetter<T> letter, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(letter);
-        return await _writer.RequeueAsync(letter.Stored, cancellationToken).ConfigureAwait(false);
+        var isRequeued = await _writer.RequeueAsync(letter.Stored, cancellationToken).ConfigureAwait(false);
+        if (isRequeued && letter.Error is not null)
+        {
+            await letter.Errors.RemoveAsync(letter.Key, cancellationToken).ConfigureAwait(false);
+        }
+
+        return isRequeued;
+    }
+
+    private async Task RunAsync(QueueWorker<T> worker, CancellationToken cancel)
+    {
+        _workers[worker] = true;
+        try
+        {
+            await worker.RunAsync(Stopping, cancel).ConfigureAwait(false);
+        }
+        finally
+        {
+            _workers.TryRemove(worker, out _);
+        }
     }
 }

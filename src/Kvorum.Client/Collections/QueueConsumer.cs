@@ -41,10 +41,15 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
 
     public CancellationToken Stopping { get; set; }
 
+    /// <summary>Stores why items became dead letters; null to store nothing.</summary>
+    public LetterErrors? Errors { get; init; }
+
     /// <param name="stop">
     /// Signals a graceful shutdown, like <see cref="Stopping"/>, but only for the item that this call takes.
     /// </param>
-    public async Task<TakenItem<T>> TakeAsync(TimeSpan ttl, CancellationToken stop, CancellationToken cancel)
+    /// <param name="onIdle">Called whenever the queue was read and had no available item.</param>
+    public async Task<TakenItem<T>> TakeAsync(
+        TimeSpan ttl, Action? onIdle, CancellationToken stop, CancellationToken cancel)
     {
         var oldError = _stuck.LastError;
         while (true)
@@ -52,7 +57,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             try
             {
                 var taken = await LeasedWork.RunAsync(
-                    client, ttl, (lease, end) => TakeOnAsync(lease, oldError, stop, end), cancel).ConfigureAwait(false);
+                    client, ttl, (lease, end) => TakeOnAsync(lease, oldError, onIdle, stop, end), cancel)
+                    .ConfigureAwait(false);
                 if (taken is not null)
                 {
                     return taken;
@@ -180,7 +186,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
 
             try
             {
-                await writer.FailAsync(() => keys.IfFree(item), item, QueueKeys.AttemptOf(item) - 1, AttemptsMax)
+                await FailAsync(() => keys.IfFree(item), item, QueueKeys.AttemptOf(item) - 1, error: null)
                     .ConfigureAwait(false);
             }
             catch (KvorumRefusedException e)
@@ -258,7 +264,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// lease, which is the only way to release that item.
     /// </returns>
     private async Task<TakenItem<T>?> TakeOnAsync(
-        Lease lease, Exception? oldError, CancellationToken stop, CancellationToken cancel)
+        Lease lease, Exception? oldError, Action? onIdle, CancellationToken stop, CancellationToken cancel)
     {
         var waiter = new QueueWaiter(client, keys);
         while (true)
@@ -266,6 +272,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             var front = await ReadFrontAsync(oldError, cancel).ConfigureAwait(false);
             if (front.Items.Length == 0)
             {
+                onIdle?.Invoke();
                 await waiter.WaitAsync(front, cancel).ConfigureAwait(false);
             }
             else if (await ReserveAsync(front.Items, lease, cancel).ConfigureAwait(false) is { } own)
@@ -273,9 +280,10 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                 try
                 {
                     var value = codec.Decode(own.Item.Value, own.Item.Key, own.Item.CreateRevision);
-                    return new TakenItem<T>(
-                        client, writer, own, value, AttemptsMax,
+                    var attempt = new ItemAttempt(
+                        client, writer, own, AttemptsMax,
                         () => stop.IsCancellationRequested || Stopping.IsCancellationRequested || client.IsClosingLate);
+                    return new TakenItem<T>(client, attempt, value);
                 }
                 catch (KvorumUnreadableValueException e)
                 {
@@ -407,6 +415,19 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         return (result.Succeeded || index < items.Count - 1 ? index : null, result);
     }
 
+    /// <returns>The item's new key; null if another consumer has it.</returns>
+    private async Task<Bytes?> FailAsync(Func<Transaction> guard, KeyValue item, long attempts, Exception? error)
+    {
+        var moved = await writer.FailAsync(guard, item, attempts, AttemptsMax).ConfigureAwait(false);
+        if (Errors is not null)
+        {
+            await Errors.RecordAsync(moved, error is null ? LetterErrors.Unreported : Errors.Describe(error))
+                .ConfigureAwait(false);
+        }
+
+        return moved;
+    }
+
     private void Pass(KeyValue stuck, KvorumClientException error)
     {
         if (!_stuck.TryAdd(stuck.Key, error))
@@ -471,7 +492,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         {
             try
             {
-                key = await writer.FailAsync(guard, item, attempt, AttemptsMax).ConfigureAwait(false);
+                key = await FailAsync(guard, item, attempt, error).ConfigureAwait(false);
                 return true;
             }
             catch (KvorumRefusedException e) when (!(isCounted && isHeld))

@@ -21,6 +21,8 @@ internal sealed class QueueKeys(string name)
 
     public Bytes Dead { get; } = $"{name}/dead/";
 
+    public Bytes Errors { get; } = $"{name}/errors/";
+
     /// <summary>The range that waiting consumers watch. It covers the items and their marker keys.</summary>
     public KeyRange Watched => KeyRange.Between(Items, KeyRange.Prefix(Taken).End);
 

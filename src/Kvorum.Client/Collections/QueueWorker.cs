@@ -6,15 +6,15 @@ namespace Kvorum.Client;
 /// <summary>
 /// Runs a handler for each item of a queue, and keeps running despite outages, lost reservations and failing handlers.
 /// </summary>
-/// <param name="take">
-/// Waits for an item and reserves it. Cancelling the token ends the wait. If an item has already been taken,
-/// cancellation signals a graceful shutdown, so that the attempt does not count as a failure of that item.
-/// </param>
 internal sealed class QueueWorker<T>(
-    KvorumClient client, QueueKeys keys, Func<CancellationToken, Task<TakenItem<T>>> take,
+    KvorumClient client, QueueKeys keys, QueueConsumer<T> consumer, TimeSpan ttl, QueueWorkerOptions options,
     Func<TakenItem<T>, CancellationToken, Task> handler)
+    where T : notnull
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
+
+    /// <summary>The pause after a handler could not be constructed doubles up to this time.</summary>
+    private static readonly TimeSpan HandlerPauseMax = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// The pause after an unreadable item. It is short because the next item is probably readable, but it prevents a
@@ -22,47 +22,73 @@ internal sealed class QueueWorker<T>(
     /// </summary>
     private static readonly TimeSpan UnreadablePause = TimeSpan.FromMilliseconds(50);
 
+    private readonly JobRunner<T> _jobs = new(client, keys.Name, consumer.Errors, options.JobTimeout, handler);
+
+    /// <summary>For each of the concurrent consumers, why it cannot work; null if it can.</summary>
+    private readonly string?[] _problems = new string?[options.ConcurrencyMax];
+
     /// <summary>
     /// Set to 1 when taking an item fails, and back to 0 when it next succeeds, so that a persistent failure logs only
     /// one warning.
     /// </summary>
     private int _isFailing;
 
+    /// <summary>Why the worker cannot work; null if at least one of its consumers can.</summary>
+    public string? Problem => Enumerable.Range(0, _problems.Length).Select(slot => Volatile.Read(ref _problems[slot]))
+        .Aggregate((all, one) => all is null ? null : one);
+
     /// <summary>Runs until either token fires, and then waits for the running handlers.</summary>
-    public async Task RunAsync(int concurrencyMax, CancellationToken stopping, CancellationToken cancel)
+    public async Task RunAsync(CancellationToken stopping, CancellationToken cancel)
     {
         Activity.Current = null; // Start a separate trace for each item.
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping, cancel);
+        var sweeping = consumer.Errors?.SweepAsync(stop.Token) ?? Task.CompletedTask;
         Task[] loops =
         [
             QueueMetrics.ReportAsync(client, keys, stop.Token),
-            .. Enumerable.Range(0, concurrencyMax)
-                .Select(_ => Task.Run(() => ConsumeAsync(stop.Token), CancellationToken.None)),
+            .. Enumerable.Range(0, _problems.Length)
+                .Select(slot => Task.Run(() => ConsumeAsync(slot, stop.Token), CancellationToken.None)),
         ];
         await Task.WhenAny(loops).ConfigureAwait(false);
         await stop.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await Task.WhenAll(loops).ConfigureAwait(false);
+        await Task.WhenAll(loops.Append(sweeping)).ConfigureAwait(false);
     }
 
-    private async Task ConsumeAsync(CancellationToken stop)
+    private async Task ConsumeAsync(int slot, CancellationToken stop)
     {
+        var pause = RetryPause;
         while (!stop.IsCancellationRequested)
         {
             ObjectDisposedException.ThrowIf(client.IsClosing, client);
-            var taken = await TryTakeAsync(stop).ConfigureAwait(false);
-            if (taken is not null)
+            if (await TryTakeAsync(Report, stop).ConfigureAwait(false) is not { } taken)
             {
-                await ProcessAsync(taken, stop).ConfigureAwait(false);
+                continue;
+            }
+
+            await _jobs.RunAsync(taken, () => Report("Its jobs are still running after their JobTimeout."), stop)
+                .ConfigureAwait(false);
+            Report(null);
+            if (taken.Record.IsUnused)
+            {
+                await Task.Delay(pause, client.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                pause = 2 * pause < HandlerPauseMax ? 2 * pause : HandlerPauseMax;
+            }
+            else
+            {
+                pause = RetryPause;
             }
         }
+
+        void Report(string? problem) => Volatile.Write(ref _problems[slot], problem);
     }
 
-    private async Task<TakenItem<T>?> TryTakeAsync(CancellationToken stop)
+    private async Task<TakenItem<T>?> TryTakeAsync(Action<string?> report, CancellationToken stop)
     {
         BackgroundCalls.Begin();
         try
         {
-            var taken = await take(stop).ConfigureAwait(false);
+            var taken = await consumer.TakeAsync(ttl, () => report(null), stop, stop).ConfigureAwait(false);
+            report(null);
             Volatile.Write(ref _isFailing, 0);
             return taken;
         }
@@ -74,67 +100,10 @@ internal sealed class QueueWorker<T>(
         {
             var wasFailing = Interlocked.Exchange(ref _isFailing, 1) == 1;
             client.Logger.TakeFailed(wasFailing ? LogLevel.Debug : LogLevel.Warning, keys.Name, e.Message);
+            report(e is KvorumUnreadableValueException ? null : $"It cannot take an item: {e.Message}");
             var pause = e is KvorumUnreadableValueException ? UnreadablePause : RetryPause;
             await Task.Delay(pause, client.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return null;
-        }
-    }
-
-    private async Task ProcessAsync(TakenItem<T> taken, CancellationToken stop)
-    {
-        using var span = CallSpans.StartJob(keys.Name, taken.Attempt);
-        using var work = CancellationTokenSource.CreateLinkedTokenSource(stop, taken.Lost);
-        try
-        {
-            work.Token.ThrowIfCancellationRequested();
-            await handler(taken, work.Token).ConfigureAwait(false);
-            await CompleteAsync(taken, work.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
-        {
-            // The worker is stopping. Disposing the item below returns it to the queue without counting the attempt.
-        }
-        catch (OperationCanceledException e) when (taken.Lost.IsCancellationRequested)
-        {
-            span?.Fail(e);
-            client.Logger.JobLost(taken.Attempt, keys.Name);
-        }
-        catch (Exception e)
-        {
-            span?.Fail(e);
-            client.Logger.JobFailed(e, taken.Attempt, keys.Name);
-        }
-        finally
-        {
-            await taken.DisposeAsync().ConfigureAwait(false);
-        }
-    }
-
-    /// <summary>
-    /// Completes an item whose handler has finished, retrying during outages. It makes one attempt even if the worker
-    /// is stopping, so that the item is not processed again.
-    /// </summary>
-    private async Task CompleteAsync(TakenItem<T> taken, CancellationToken retries)
-    {
-        // Do nothing if the handler has already disposed the item or tried to complete it. If the handler's attempt to
-        // complete it failed, completing it here would remove the item without running the transaction steps that the
-        // handler supplied.
-        if (taken.IsSettled)
-        {
-            return;
-        }
-
-        while (true)
-        {
-            try
-            {
-                await taken.CompleteAsync(steps: null, CancellationToken.None).ConfigureAwait(false);
-                return;
-            }
-            catch (Exception e) when (e is KvorumUnavailableException or KvorumOutcomeUnknownException)
-            {
-                await Task.Delay(RetryPause, client.Time, retries).ConfigureAwait(false);
-            }
         }
     }
 }

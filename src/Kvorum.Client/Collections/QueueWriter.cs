@@ -3,7 +3,7 @@ using System.Globalization;
 namespace Kvorum.Client;
 
 /// <summary>Adds items to a queue, and moves the items whose processing failed to new keys. Thread-safe.</summary>
-internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
+internal sealed class QueueWriter(KvorumClient client, QueueKeys keys, QueueWorkerOptions? worker = null)
 {
     /// <summary>
     /// After this many failed processing attempts, an item loses its position in the queue and is moved behind the
@@ -15,6 +15,9 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
 
     private static readonly ListOptions Last =
         new() { IsKeysOnly = true, IsDescending = true, Limit = 1, SkipsCount = true };
+
+    private readonly double _delaySeconds = worker?.RetryDelay?.TotalSeconds ?? 2;
+    private readonly double _delaySecondsMax = (worker?.RetryDelayMax ?? DelayMax).TotalSeconds;
 
     /// <summary>
     /// Set once the cluster has refused an enqueue transaction that has a range condition. Such a condition can cause a
@@ -106,7 +109,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
             var moved = await MoveAsync(guard(), item with { LeaseId = 0 }, dead).ConfigureAwait(false);
             if (moved is not null)
             {
-                client.Logger.ItemDied(attempts, dead.ToString());
+                client.Logger.ItemDied(attempts, dead.ToString(), item.Key.ToString());
             }
 
             return moved;
@@ -117,7 +120,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
             return await ReturnAsync(guard(), item, attempts).ConfigureAwait(false);
         }
 
-        var delay = TimeSpan.FromSeconds(Math.Min(Math.Pow(2, attempts - 1), DelayMax.TotalSeconds));
+        var delay = DelayAfter(attempts);
         var id = QueueId.At(ItemState.Retry, now + delay, attempts);
         try
         {
@@ -154,6 +157,10 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         return client.CommitWhileClosingAsync(
             own.IsMarked ? move.Then(Step.Put(keys.MarkerOf(to), default, lease)) : move);
     }
+
+    /// <param name="attempts">The number of failed attempts, at least <see cref="AttemptsInPlace"/>.</param>
+    public TimeSpan DelayAfter(long attempts) =>
+        TimeSpan.FromSeconds(Math.Min(_delaySeconds * Math.Pow(2, attempts - AttemptsInPlace), _delaySecondsMax));
 
     public Bytes KeyOf(QueueId id) => QueueKeys.Join(keys.Items, id.ToString());
 

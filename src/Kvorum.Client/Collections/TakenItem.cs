@@ -8,32 +8,33 @@ namespace Kvorum.Client;
 /// <remarks>
 /// Disposing the item without completing it counts as a failed attempt. After the first failure, the item returns to
 /// its position at once. After each further failure, it goes behind the waiting items and is delayed: by 2 s at first,
-/// then twice as long each time, up to 5 minutes.
+/// then twice as long each time, up to 5 minutes. <see cref="QueueWorkerOptions"/> can set other delays.
 /// </remarks>
 public sealed class TakenItem<T> : HeldLock
 {
-    private readonly KvorumClient _client;
-    private readonly QueueWriter _writer;
-    private readonly Reservation _own;
-    private readonly int? _attemptsMax;
-    private readonly Func<bool> _isStopping;
-    private readonly Lazy<Task> _refund;
+    /// <summary>Null for an item of <see cref="TakenItem.ForTest"/>.</summary>
+    private readonly ItemAttempt? _attempt;
+
+    private readonly Lazy<Task> _refund = new(Task.CompletedTask);
     private volatile bool _isCompleting;
     private volatile bool _isCompleted;
     private volatile bool _isReleased;
 
-    internal TakenItem(
-        KvorumClient client, QueueWriter writer, Reservation own, T value, int? attemptsMax, Func<bool> isStopping)
-        : base(client, own.OwnerKey, isWatched: false)
+    internal TakenItem(KvorumClient client, ItemAttempt attempt, T value)
+        : base(client, attempt.Own.OwnerKey, isWatched: false)
     {
-        _client = client;
-        _writer = writer;
-        _own = own;
-        _attemptsMax = attemptsMax;
-        _isStopping = isStopping;
+        _attempt = attempt;
         Value = value;
-        _refund = new(RefundAsync);
-        own.OwnerKey.Lease.Protect(() => _refund.Value);
+        Attempt = attempt.Own.Attempt;
+        _refund = new(() => _isCompleted ? Task.CompletedTask : attempt.RefundAsync());
+        attempt.Own.OwnerKey.Lease.Protect(() => _refund.Value);
+    }
+
+    internal TakenItem(T value, long attempt, CancellationToken lost)
+        : base(lost)
+    {
+        Value = value;
+        Attempt = attempt;
     }
 
     public T Value { get; }
@@ -42,7 +43,15 @@ public sealed class TakenItem<T> : HeldLock
     /// The number of this attempt, starting at 1. An attempt is counted even if its consumer crashes, but not if it is
     /// interrupted by a graceful shutdown.
     /// </summary>
-    public long Attempt => _own.Attempt;
+    public long Attempt { get; }
+
+    /// <summary>Whether <see cref="CompleteAsync"/> has succeeded.</summary>
+    public bool IsCompleted => _isCompleted;
+
+    /// <summary>Whether a completion had an unknown outcome.</summary>
+    internal bool MayBeCompleted { get; private set; }
+
+    internal ItemAttempt Record => _attempt ?? throw NoCluster();
 
     /// <summary>Whether the consumer has disposed the item, or has tried to complete it.</summary>
     internal bool IsSettled => _isCompleting || _isReleased;
@@ -54,7 +63,7 @@ public sealed class TakenItem<T> : HeldLock
     /// </summary>
     private protected override Condition HeldCondition => Condition.ModRevision(Key, Token);
 
-    private protected override bool HasLeftKey => _isReleased && !_own.IsMarked;
+    private protected override bool HasLeftKey => _isReleased && _attempt is { Own.IsMarked: false };
 
     /// <summary>
     /// Removes the item from the queue, and runs the given steps in the same transaction. The steps therefore take
@@ -66,76 +75,70 @@ public sealed class TakenItem<T> : HeldLock
     public async Task CompleteAsync(IReadOnlyList<Step>? steps = null, CancellationToken cancel = default)
     {
         _isCompleting = true;
+        if (_attempt is null)
+        {
+            cancel.ThrowIfCancellationRequested();
+            _isCompleted = _isCompleted || _isReleased || Lost.IsCancellationRequested ? throw LostException() : true;
+            return;
+        }
 
         // Always delete the item's marker key (under taken/). A consumer of an older release does not recognize the
         // Held state, so it may have reserved the same item by writing that key. Deleting the key makes that consumer's
         // CompleteAsync fail.
-        var complete = new Transaction().Then(Step.Delete(_own.Item.Key), Step.Delete(_own.Marker))
+        var complete = new Transaction().Then(Step.Delete(_attempt.Own.Item.Key), Step.Delete(_attempt.Own.Marker))
             .Then([.. steps ?? []]);
-        await CommitAsync(complete, options: null, cancel).ConfigureAwait(false);
-        _isCompleted = true;
+        try
+        {
+            await CommitAsync(complete, options: null, cancel).ConfigureAwait(false);
+            _isCompleted = true;
+        }
+        catch (KvorumOutcomeUnknownException)
+        {
+            MayBeCompleted = true;
+            throw;
+        }
     }
 
     private protected override async Task BeforeReleaseAsync()
     {
         _isReleased = true;
-        await EndAttemptAsync().ConfigureAwait(false);
-        if (_client.IsClosing)
+        if (_attempt is null)
         {
-            // Wait for RefundAsync, which records that this attempt does not count. Its write needs the lease, and the
+            return;
+        }
+
+        if (!_isCompleted && !Lost.IsCancellationRequested)
+        {
+            await AnnounceReleaseAsync().ConfigureAwait(false);
+            await _attempt.EndAsync().ConfigureAwait(false);
+        }
+
+        if (Client.IsClosing)
+        {
+            // Wait for the refund, which records that this attempt does not count. Its write needs the lease, and the
             // closing client is about to revoke that lease.
             await _refund.Value.ConfigureAwait(false);
         }
     }
+}
 
+/// <summary>Creates items for unit tests of queue handlers.</summary>
+public static class TakenItem
+{
     /// <summary>
-    /// If the application is shutting down gracefully and the item was not completed, records that this attempt does
-    /// not count towards the item's number of attempts.
+    /// Creates an item that needs no node. <see cref="TakenItem{T}.CompleteAsync"/> sets
+    /// <see cref="TakenItem{T}.IsCompleted"/>, but runs no steps. The item's other writes throw
+    /// <see cref="InvalidOperationException"/>.
     /// </summary>
-    private async Task RefundAsync()
+    /// <param name="attempt">The number of the attempt, at least 1.</param>
+    /// <param name="lost">
+    /// The item's <see cref="HeldLock.Lost"/>. Once it fires, a completion throws
+    /// <see cref="KvorumLockLostException"/>.
+    /// </param>
+    public static TakenItem<T> ForTest<T>(T value, long attempt = 1, CancellationToken lost = default)
     {
-        BackgroundCalls.Begin();
-        if (_isCompleted || !_isStopping() || _own.OwnerKey.Lease.IsReplaced)
-        {
-            return;
-        }
-
-        try
-        {
-            await _writer.RefundAsync(_own).ConfigureAwait(false);
-        }
-        catch (Exception e) when (e is KvorumClientException or ObjectDisposedException)
-        {
-            _client.Logger.FailureNotRecorded(Attempt, _own.Item.Key.ToString(), e.Message);
-        }
-    }
-
-    private async Task EndAttemptAsync()
-    {
-        if (_isCompleted || Lost.IsCancellationRequested)
-        {
-            return;
-        }
-
-        await AnnounceReleaseAsync().ConfigureAwait(false);
-        try
-        {
-            if (_isStopping())
-            {
-                await _writer.ReturnAsync(_own.Guard(), _own.Item, Attempt - 1).ConfigureAwait(false);
-            }
-            else if (Attempt > 1 || _attemptsMax == 1 || !_own.IsMarked)
-            {
-                await _writer.FailAsync(_own.Guard, _own.Item, Attempt, _attemptsMax).ConfigureAwait(false);
-            }
-            else
-            {
-                await _client.CommitAsync(_own.Guard().Then(Step.Delete(_own.Marker))).ConfigureAwait(false);
-            }
-        }
-        catch (Exception e) when (e is KvorumClientException or ObjectDisposedException)
-        {
-            _client.Logger.FailureNotRecorded(Attempt, _own.Item.Key.ToString(), e.Message);
-        }
+        ArgumentNullException.ThrowIfNull(value);
+        ArgumentOutOfRangeException.ThrowIfLessThan(attempt, 1);
+        return new TakenItem<T>(value, attempt, lost);
     }
 }

@@ -14,8 +14,8 @@ public class HeldLock : IAsyncDisposable
     /// <summary>The pause after a failed check of the holder's key.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
-    private readonly KvorumClient _client;
-    private readonly Lease _lease;
+    private readonly KvorumClient? _client;
+    private readonly Lease? _lease;
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _watching;
     private int _isDisposed;
@@ -28,9 +28,19 @@ public class HeldLock : IAsyncDisposable
         _client = client;
         _lease = ownerKey.Lease;
         _lease.Protect(static () => Task.CompletedTask);
+        Lost = _lease.Lost;
         Key = ownerKey.Key;
         Token = ownerKey.Token;
         _watching = isWatched ? WatchAsync(ownerKey.SeenRevision, _stop.Token) : Task.CompletedTask;
+    }
+
+    /// <summary>Creates a holder without a client or lease, for unit tests.</summary>
+    private protected HeldLock(CancellationToken lost)
+    {
+        Lost = lost;
+        Key = "test";
+        Token = 1;
+        _watching = Task.CompletedTask;
     }
 
     /// <summary>This holder's key. The lock is held as long as the key exists.</summary>
@@ -45,20 +55,24 @@ public class HeldLock : IAsyncDisposable
     /// admits another holder, unless this process is paused. It is also cancelled just before the lock is released, and
     /// when the cluster is restored or replaced. Callbacks on the token may block, throw, or release the lock.
     /// </summary>
-    public CancellationToken Lost => _lease.Lost;
+    public CancellationToken Lost { get; }
 
     /// <summary>A condition for your own transactions that is true while this lock is held.</summary>
     public Condition IsHeld => HeldCondition;
 
     private protected virtual Condition HeldCondition => Condition.CreateRevision(Key, Token);
 
-    internal long LeaseId => _lease.Id;
+    internal long LeaseId => Lease.Id;
 
     /// <summary>
     /// Whether this holder has given up the lock while its key may still exist. In that state, a transaction's
     /// condition on the key would wrongly report the lock as held.
     /// </summary>
     private protected virtual bool HasLeftKey => false;
+
+    private protected KvorumClient Client => _client ?? throw NoCluster();
+
+    private Lease Lease => _lease ?? throw NoCluster();
 
     /// <summary>
     /// Runs a transaction only if the lock is still held when the cluster applies it. The transaction may have up to
@@ -69,14 +83,14 @@ public class HeldLock : IAsyncDisposable
         Transaction transaction, CallOptions? options = null, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        if (_lease.IsReplaced || HasLeftKey)
+        if (Lease.IsReplaced || HasLeftKey)
         {
             // Fail without checking the lock's key. Restoring the cluster from a backup may have brought the key back
             // after the lock had passed to another holder.
             throw LostException();
         }
 
-        var result = await _client.CommitAsync(transaction.OnlyWhile(IsHeld), options, cancel).ConfigureAwait(false);
+        var result = await Client.CommitAsync(transaction.OnlyWhile(IsHeld), options, cancel).ConfigureAwait(false);
         if (result.Succeeded || result.Steps.Count == 0)
         {
             // A response without step results can only stand for one that was too large for the cluster to store for a
@@ -89,7 +103,7 @@ public class HeldLock : IAsyncDisposable
             return otherwise with { Succeeded = false };
         }
 
-        await _lease.LoseAsync($"the key {Key} is gone").ConfigureAwait(false);
+        await Lease.LoseAsync($"the key {Key} is gone").ConfigureAwait(false);
         throw LostException();
     }
 
@@ -124,7 +138,11 @@ public class HeldLock : IAsyncDisposable
         await _stop.CancelAsync().ConfigureAwait(false);
         await _watching.ConfigureAwait(false);
         await BeforeReleaseAsync().ConfigureAwait(false);
-        await _lease.DisposeAsync().ConfigureAwait(false);
+        if (_lease is not null)
+        {
+            await _lease.DisposeAsync().ConfigureAwait(false);
+        }
+
         _stop.Dispose();
     }
 
@@ -133,9 +151,12 @@ public class HeldLock : IAsyncDisposable
     private protected virtual Task BeforeReleaseAsync() => Task.CompletedTask;
 
     /// <summary>Fires <see cref="Lost"/>. Call it before any write that lets another holder acquire the lock.</summary>
-    private protected Task AnnounceReleaseAsync() => _lease.AnnounceReleaseAsync();
+    private protected Task AnnounceReleaseAsync() => Lease.AnnounceReleaseAsync();
 
-    private KvorumLockLostException LostException() => new(
+    private protected static InvalidOperationException NoCluster() =>
+        new("An item for a unit test has no cluster to write to. Take a real one from a node of Kvorum.Testing.");
+
+    private protected KvorumLockLostException LostException() => new(
         string.Create(CultureInfo.InvariantCulture, $"Lock {Key} with token {Token} was lost; nothing was changed."));
 
     /// <summary>Reports a loss if the key is deleted while its lease still exists.</summary>
@@ -148,12 +169,12 @@ public class HeldLock : IAsyncDisposable
             try
             {
                 var options = new WatchOptions { FromRevision = seenRevision + 1, SkipsPuts = true };
-                var isGone = await _client.ForChangeAsync(range, options, reported => reported.Changes.Count > 0, stop)
+                var isGone = await Client.ForChangeAsync(range, options, reported => reported.Changes.Count > 0, stop)
                     .ConfigureAwait(false);
-                var found = isGone ? null : await _client.ListAsync(range, cancel: stop).ConfigureAwait(false);
+                var found = isGone ? null : await Client.ListAsync(range, cancel: stop).ConfigureAwait(false);
                 if (found is null || found.Items.Count == 0 || found.Items[0].CreateRevision != Token)
                 {
-                    _lease.Lose($"the key {Key} was deleted");
+                    Lease.Lose($"the key {Key} was deleted");
                     return;
                 }
 
@@ -161,7 +182,7 @@ public class HeldLock : IAsyncDisposable
             }
             catch (KvorumClientException)
             {
-                await Task.Delay(RetryPause, _client.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(RetryPause, Client.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
             catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
             {

@@ -27,7 +27,7 @@ internal static class DeadLettersCommand
         var limit = Numbers.Option("--limit", 1, LimitMax);
         limit.Description = "The most dead letters to show. [default: 100]";
         limit.HelpName = "COUNT";
-        var command = new Command("list", "Show a queue's dead letters with their attempts and values.")
+        var command = new Command("list", "Show a queue's dead letters with their attempts, values and errors.")
         {
             name, limit,
         };
@@ -43,7 +43,8 @@ internal static class DeadLettersCommand
                 letters.AddRange(page.Items);
             }
 
-            Print(parsed.Format(), keys, letters.Take(shown), hasMore: letters.Count > shown);
+            var errors = await new LetterErrors(cluster, keys).ReadAsync(letters, cancel).ConfigureAwait(false);
+            Print(parsed.Format(), keys, letters.Take(shown), errors, hasMore: letters.Count > shown);
             if (letters.Count == 0)
             {
                 await WarnIfUnknownAsync(cluster, parsed.GetRequiredValue(name), cancel).ConfigureAwait(false);
@@ -173,6 +174,8 @@ internal static class DeadLettersCommand
         KvorumClient cluster, QueueKeys keys, IAsyncEnumerable<Bytes> letters, CancellationToken cancel)
     {
         var writer = new QueueWriter(cluster, keys);
+        var errors = new LetterErrors(cluster, keys);
+        var hasErrors = await errors.AnyAsync(cancel).ConfigureAwait(false);
         var requeued = 0L;
         var gone = 0L;
         try
@@ -189,6 +192,11 @@ internal static class DeadLettersCommand
                 {
                     gone++;
                 }
+
+                if (isRequeued && hasErrors)
+                {
+                    await errors.RemoveAsync(key, cancel).ConfigureAwait(false);
+                }
             }
         }
         catch (KvorumClientException) when (requeued > 0)
@@ -201,11 +209,13 @@ internal static class DeadLettersCommand
         return (requeued, gone);
     }
 
-    private static void Print(string format, QueueKeys keys, IEnumerable<KeyValue> stored, bool hasMore)
+    private static void Print(
+        string format, QueueKeys keys, IEnumerable<KeyValue> stored, Dictionary<Bytes, string> errors, bool hasMore)
     {
         var letters = stored.Select(item => (
             Id: ByteText.Shown(item.Key.Span[keys.Dead.Length..].ToArray()),
-            Attempts: QueueId.DeadAttemptsOf(item.Key.Span), item.Value)).ToList();
+            Attempts: QueueId.DeadAttemptsOf(item.Key.Span), item.Value,
+            Error: errors.GetValueOrDefault(item.Key))).ToList();
         if (format == OutputFormat.Json)
         {
             var items = letters.Select(JsonNode? (letter) =>
@@ -217,6 +227,7 @@ internal static class DeadLettersCommand
                     ["attempts"] = letter.Attempts,
                     ["value"] = value.Text,
                     ["encoding"] = value.Encoding,
+                    ["error"] = letter.Error,
                 };
             });
             Console.WriteLine(
@@ -237,6 +248,13 @@ internal static class DeadLettersCommand
                 ((string[])[one.Id, $"{one.Attempts}", ShownText.Fit(Shown(one.Value), TableCellsMax)])
                     .Select(cell => new Text(cell is [_, ..] ? cell : "-"))));
             Terminal.Output().Write(table);
+        }
+
+        // An error is too long for a column. Scripts read the simple format, so there the errors go to stderr.
+        var notes = format == OutputFormat.Simple ? Console.Error : Console.Out;
+        foreach (var one in letters.Where(one => one.Error is not null && format != OutputFormat.Json))
+        {
+            notes.WriteLine($"Last error of {one.Id}: {Shown($"{one.Error}")}");
         }
 
         static string Shown(Bytes value) => ByteText.Shown(value.ToArray());

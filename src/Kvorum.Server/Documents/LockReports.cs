@@ -77,6 +77,8 @@ internal sealed record QueueReport(
 /// <param name="Attempts">
 /// The number of processing attempts. Null if a consumer of release 0.4 moved the item to the dead letters.
 /// </param>
-internal sealed record DeadItem(EncodedBytes Id, RevisionTime Since, long? Attempts, EncodedBytes Value);
+/// <param name="Error">Why the last attempt failed; null if its consumer did not store that.</param>
+internal sealed record DeadItem(
+    EncodedBytes Id, RevisionTime Since, long? Attempts, EncodedBytes Value, string? Error = null);
 
 internal sealed record OldestItem(RevisionTime Since, long Attempt, EncodedBytes Value);

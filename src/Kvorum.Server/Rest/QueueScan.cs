@@ -1,7 +1,9 @@
 using System.Buffers;
+using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
 using ItemState = Kvorum.Client.ItemState;
+using LetterErrors = Kvorum.Client.LetterErrors;
 using QueueId = Kvorum.Client.QueueId;
 
 namespace Kvorum.Server.Rest;
@@ -71,7 +73,8 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
         Charge(ValueBytesMax);
         return new(
             EncodedBytes.Of(folder.AsSpan(..^1)), depth, taken, delayed, dead, isPartial,
-            depth > 0 ? OldestOf(view, folder, oldestKey) : null, letters);
+            depth > 0 ? OldestOf(view, folder, oldestKey) : null,
+            [.. letters.Select(letter => letter with { Error = ErrorOf(view, folder, letter.Id) })]);
 
         // Each subfolder gets its own row limit, so that a large one does not use it up and make the others look empty.
         void Count(ReadOnlySpan<byte> part, RowTest visit)
@@ -126,6 +129,18 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
         return new(
             EncodedBytes.Of(row.Key[folderLength..], ValueBytesMax), TimeOf(row.Header.CreateRevision),
             QueueId.DeadAttemptsOf(row.Key), EncodedBytes.Of(row.Value, ValueBytesMax));
+    }
+
+    private string? ErrorOf(IEngineView view, byte[] folder, EncodedBytes id)
+    {
+        if (!view.TryGet([.. folder, .. "errors/"u8, .. id.ToBytes()], view.Revision, out var error))
+        {
+            return null;
+        }
+
+        var text = error.Value[..Math.Min(error.Value.Length, LetterErrors.BytesMax)];
+        Charge(text.Length);
+        return Encoding.UTF8.GetString(text);
     }
 
     private static int NameLengthOf(ReadOnlySpan<byte> key)

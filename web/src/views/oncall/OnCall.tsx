@@ -148,9 +148,10 @@ function QueueCard({ name, depth, taken, delayed, dead, partial, oldest, letters
           {dead > 0 ? <><Badge tone="bad">{count(dead)}</Badge> <a href={keysLink(name, 'dead/')}>Show their keys</a></> : 'none'}
           {letters.length > 0 && (
             <ul class="plain">
-              {letters.map(({ id, since, attempts, value }) => (
+              {letters.map(({ id, since, attempts, value, error }) => (
                 <li key={decode(id)}>
                   <When {...since} now={now} />{attempts !== null && `, after ${count(attempts)} ${attempts === 1 ? 'attempt' : 'attempts'}`}: <Value value={value} />
+                  {error && <div><span class="soft">Last error: </span><KeyName name={keyOfText(error)} isWhole /></div>}
                 </li>
               ))}
               {dead > letters.length && <li class="soft">and {count(dead - letters.length)} more</li>}

@@ -44,7 +44,7 @@ export interface Queue {
   partial: boolean;
   oldest: { since: RevisionTime; attempt: number; value: EncodedBytes } | null;
   /** The first dead letters. Release 0.4 does not report them. */
-  letters?: { id: EncodedBytes; since: RevisionTime; attempts: number | null; value: EncodedBytes }[];
+  letters?: { id: EncodedBytes; since: RevisionTime; attempts: number | null; value: EncodedBytes; error?: string | null }[];
 }
 
 export interface ArchiveMoment {
