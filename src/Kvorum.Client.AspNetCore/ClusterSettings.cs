@@ -84,7 +84,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
             throw new InvalidOperationException(
                 $"Settings '{_prefix}/': the cluster is unavailable. Pass optional: true to start without them and "
                 + $"load them later. {e.Message} If the cluster is healthy, raise the client's Timeout: under a small "
-                + "CPU limit, a new process can use it up to prepare its first call.",
+                + "CPU limit, a new process can spend all of it preparing its first call.",
                 e);
         }
 

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Options;
 namespace Kvorum.Client;
 
 /// <summary>Hosted services that process a queue on every instance of an application.</summary>
-[SuppressMessage("ApiDesign", "RS0026", Justification = "The type of the third argument tells overloads apart.")]
+[SuppressMessage("ApiDesign", "RS0026", Justification = "The types of the arguments tell overloads apart.")]
 public static class KvorumWorkers
 {
     private const int HandlersMax = 1_000;
@@ -72,8 +72,8 @@ public static class KvorumWorkers
 
     /// <inheritdoc cref="AddKvorumWorker{T, THandler}(IServiceCollection, string, Action{QueueWorkerOptions})"/>
     public static IServiceCollection AddKvorumWorker<T, [DynamicallyAccessedMembers(Constructors)] THandler>(
-        this IServiceCollection services, string name, Action<QueueWorkerOptions> configure,
-        IValueSerializer<T> serializer)
+        this IServiceCollection services, string name, IValueSerializer<T> serializer,
+        Action<QueueWorkerOptions> configure)
         where T : notnull
         where THandler : class, IQueueHandler<T> =>
         Add<T, THandler>(services.AddKvorumQueue(name, serializer), name, configure, hasSettings: true);

@@ -140,7 +140,9 @@ public sealed class ShutdownTests(ClusterFixture nodes)
         using var host = await StartAsync(new TestClock()); // On this clock, the second never ends.
         var client = host.Services.GetRequiredService<KvorumClient>();
         await using var tied = await client.GrantLeaseAsync(Hour, new LeaseOptions { EndsWithClient = true });
-        await (await new KvorumDistributedLock(_name, client, own => own.Expiry(Hour)).AcquireAsync()).DisposeAsync();
+        var handle = await new KvorumDistributedLock(_name, client, own => own.Expiry(Hour)).AcquireAsync();
+        Assert.True(client.HoldsLocks);
+        await handle.DisposeAsync();
 
         await host.StopAsync(new CancellationToken(canceled: true)).WaitAsync(Wait.Usual);
 

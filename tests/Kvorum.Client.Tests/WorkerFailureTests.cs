@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
@@ -51,6 +52,55 @@ public sealed class WorkerFailureTests(ClusterFixture nodes) : IAsyncDisposable
         Assert.True(Logged($"failed. Item: {_name}/items/"));
         Assert.False(Logged("secret"));
         Assert.Null(await ProblemAsync(host));
+    }
+
+    [Fact]
+    public async Task An_outage_a_poison_job_and_a_deployment_leave_one_letter_with_its_last_error()
+    {
+        await Queue.EnqueueAsync([0, 1, 2]);
+        var running = 0;
+        using var old = await StartAsync(
+            (item, cancel) =>
+            {
+                if (item.Attempt < 3)
+                {
+                    throw new HttpRequestException();
+                }
+
+                Interlocked.Increment(ref running);
+                return Task.Delay(Timeout.Infinite, cancel);
+            },
+            Configure);
+        await Wait.UntilAsync("the last attempts", Wait.Usual, () => Volatile.Read(ref running) == 3);
+
+        await old.StopAsync();
+        await StartAsync((item, _) => Task.FromResult(1 / item.Value), Configure);
+
+        await Wait.UntilAsync("the jobs", Wait.Usual, async () => await CountAsync("items") == 0);
+        var letter = Assert.Single(await LettersAsync(1));
+        Assert.Equal((0, 3, "System.DivideByZeroException"), (letter.Value, letter.Attempts, letter.Error));
+
+        static void Configure(QueueWorkerOptions options) => new ConfigurationBuilder()
+            .AddCommandLine(["AttemptsMax=3", "ConcurrencyMax=3", "RetryDelayMax=00:00:01"]).Build().Bind(options);
+    }
+
+    [Fact]
+    public async Task A_worker_uses_its_own_delay_and_by_default_the_queues_limit()
+    {
+        await nodes.Client.PutAsync($"{_name}/items/{new QueueId(ItemState.Retry, Order: 0, Attempts: 2)}", "1");
+        await Queue.EnqueueAsync(2);
+        using var stop = new CancellationTokenSource();
+
+        var working = new DistributedQueue<int>(nodes.Client, _name, TimeSpan.FromHours(1)) { AttemptsMax = 3 }
+            .ProcessAsync(new QueueWorkerOptions { RetryDelay = TimeSpan.FromMinutes(4) }, Fails, stop.Token);
+
+        Assert.Equal(1, Assert.Single(await LettersAsync(1)).Value);
+        var delays = KeyRange.Prefix($"{_name}/taken/{QueueId.First(ItemState.Retry)}");
+        var marker = await Wait.ForAsync(
+            "the delay", Wait.Usual, async () => await nodes.Client.ScanAsync(delays).SingleOrDefaultAsync());
+        await stop.CancelAsync();
+        await working;
+        Assert.Equal(TimeSpan.FromMinutes(4), await nodes.Client.RenewLeaseAsync(marker.LeaseId));
     }
 
     [Fact]

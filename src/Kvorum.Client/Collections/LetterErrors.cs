@@ -13,7 +13,8 @@ internal sealed class LetterErrors(KvorumClient client, QueueKeys keys, bool sto
     public const string Abandoned = "The handler gave up the item without throwing an exception.";
 
     public const string Unreported =
-        "The last attempt left no error, as when its process crashes or its reservation is lost.";
+        "The last attempt left no error: its consumer crashed, lost the item, could not move it, or allowed more "
+        + "attempts.";
 
     private static readonly ListOptions SweepPage = new() { IsKeysOnly = true, SkipsCount = true, Limit = 64 };
 

@@ -34,8 +34,14 @@ internal sealed class QueueWorker<T>(
     private int _isFailing;
 
     /// <summary>Why the worker cannot work; null if at least one of its consumers can.</summary>
-    public string? Problem => Enumerable.Range(0, _problems.Length).Select(slot => Volatile.Read(ref _problems[slot]))
-        .Aggregate((all, one) => all is null ? null : one);
+    public string? Problem
+    {
+        get
+        {
+            string?[] problems = [.. _problems.Select((_, slot) => Volatile.Read(ref _problems[slot]))];
+            return problems.Contains(null) ? null : problems[0];
+        }
+    }
 
     /// <summary>Runs until either token fires, and then waits for the running handlers.</summary>
     public async Task RunAsync(CancellationToken stopping, CancellationToken cancel)

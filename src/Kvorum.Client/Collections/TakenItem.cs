@@ -78,7 +78,12 @@ public sealed class TakenItem<T> : HeldLock
         if (_attempt is null)
         {
             cancel.ThrowIfCancellationRequested();
-            _isCompleted = _isCompleted || _isReleased || Lost.IsCancellationRequested ? throw LostException() : true;
+            if (_isCompleted || _isReleased || Lost.IsCancellationRequested)
+            {
+                throw LostException();
+            }
+
+            _isCompleted = true;
             return;
         }
 
