@@ -47,8 +47,7 @@ internal sealed class HelpPage : SynchronousCommandLineAction
           auth, user, role        Manage authentication and permissions
           quota, usage            Limit and show what prefixes and users consume
           compact REVISION        Discard old history
-          upgrade                 Show or finalize a rolling upgrade
-          engine                  Convert a node's storage engine
+          upgrade, engine         Finalize an upgrade; convert the storage engine
 
         Find problems:
           doctor                  List problems and their remedies
