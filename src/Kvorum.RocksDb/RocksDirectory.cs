@@ -34,6 +34,7 @@ public static class RocksDirectory
         // may be world-readable too.
         const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
         _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OwnerOnly);
+        FileDisk.SyncName(path);
         new FileSwitch(new FileDisk(), path).Finish();
         CorruptionMarker.ThrowIfPresent(path);
     }

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Kvorum.Storage;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Commands.Backup;
@@ -16,6 +17,7 @@ internal static partial class DirectoryOwner
     private const int OfLinkItself = 0x100; // AT_SYMLINK_NOFOLLOW
     private const int OfDescriptor = 0x1000; // AT_EMPTY_PATH
     private const int CloseOnExec = 0x8_0000;
+    private const int NonBlocking = 0x800;
 
     /// <summary>
     /// The O_DIRECTORY flag, whose value differs between ARM and x86. On both, O_NOFOLLOW is the next higher bit.
@@ -66,10 +68,27 @@ internal static partial class DirectoryOwner
                 isComplete &= descriptor >= 0 && Give(descriptor, folder.GetFileSystemInfos(), user, group);
             }
 
-            isComplete &= SetOwner(directory, entry.Name, user, group, OfLinkItself) == 0 && entry.LinkTarget is null;
+            isComplete &= SetOwner(directory, entry.Name, user, group, OfLinkItself) == 0 && entry.LinkTarget is null
+                && TrySync(directory, entry.Name);
         }
 
         return isComplete;
+    }
+
+    /// <summary>Makes an entry's new owner durable.</summary>
+    private static bool TrySync(int directory, string name)
+    {
+        var descriptor = Open(directory, name, (DirectoryOnly << 1) | NonBlocking | CloseOnExec);
+        using var handle = new SafeFileHandle(descriptor, ownsHandle: descriptor >= 0);
+        try
+        {
+            FileDisk.Sync(handle, name); // Also fails if the entry could not be opened.
+            return true;
+        }
+        catch (IOException)
+        {
+            return false;
+        }
     }
 
     [LibraryImport("libc", EntryPoint = "openat", StringMarshalling = StringMarshalling.Utf8)]

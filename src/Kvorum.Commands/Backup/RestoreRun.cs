@@ -127,8 +127,9 @@ internal sealed class RestoreRun
         var result = Import(settings, file, import, progress);
 
         // DataDir is never null after the settings have been read.
+        var isOwned = DirectoryOwner.TakeOverContents(settings.DataDir!);
         Print(parsed.GetRequiredValue(_output), settings.DataDir!, result, export);
-        if (!DirectoryOwner.TakeOverContents(settings.DataDir!))
+        if (!isOwned)
         {
             Console.Error.WriteLine(
                 $"Warning: some files in {settings.DataDir} may belong to root. Give them to the node's user.");

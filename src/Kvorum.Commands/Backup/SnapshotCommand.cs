@@ -7,6 +7,7 @@ using Kvorum.Server;
 using Kvorum.Server.Doctor;
 using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Storage;
+using Microsoft.Win32.SafeHandles;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Backup;
@@ -72,6 +73,19 @@ internal static class SnapshotCommand
         if (StandardStreams.IsOutputClosed)
         {
             throw BackupOutput.Failed("the reader of stdout closed the pipe before the end.");
+        }
+
+        try
+        {
+            if (OperatingSystem.IsLinux())
+            {
+                using var output = new SafeFileHandle(1, ownsHandle: false); // The shell may have opened a file.
+                FileDisk.Sync(output, "stdout");
+            }
+        }
+        catch (IOException e)
+        {
+            throw BackupOutput.Failed(e.Message);
         }
     }
 

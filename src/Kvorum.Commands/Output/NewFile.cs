@@ -9,8 +9,8 @@ internal static class NewFile
     public const UnixFileMode Public = Private | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
 
     /// <summary>
-    /// Creates or replaces the file atomically. The file gets the given mode regardless of the umask. A symbolic link
-    /// at the path is not followed.
+    /// Creates or replaces the file atomically and durably. The file gets the given mode regardless of the umask. A
+    /// symbolic link at the path is not followed.
     /// </summary>
     public static void Write(string path, string text, UnixFileMode mode)
     {
@@ -26,9 +26,11 @@ internal static class NewFile
             }
 
             file.Write(System.Text.Encoding.UTF8.GetBytes(text));
-            file.Flush(flushToDisk: true);
+            file.Flush();
+            FileDisk.Sync(file.SafeFileHandle, temporary);
         }
 
         new FileDisk().Rename(temporary, path);
+        FileDisk.SyncName(path);
     }
 }

@@ -172,9 +172,10 @@ internal sealed class UndoPlan : IDisposable
         Sort();
         if (FilePath is not null && _file is FileStream draft)
         {
-            draft.Flush(flushToDisk: true);
+            Sync();
             draft.Dispose();
             File.Move(DraftOf(FilePath), FilePath, overwrite: false);
+            FileDisk.SyncName(FilePath);
             _file = OpenFile(FilePath);
         }
 
@@ -226,7 +227,7 @@ internal sealed class UndoPlan : IDisposable
     {
         IsMoving = true;
         WriteHeader();
-        (_file as FileStream)?.Flush(flushToDisk: true);
+        Sync();
     }
 
     public void Delete()
@@ -235,6 +236,10 @@ internal sealed class UndoPlan : IDisposable
         if (FilePath is not null)
         {
             File.Delete(_isDraft ? DraftOf(FilePath) : FilePath);
+            if (!_isDraft)
+            {
+                FileDisk.SyncName(FilePath); // A finished plan that returned after a power cut would be resumed.
+            }
         }
     }
 
@@ -288,6 +293,15 @@ internal sealed class UndoPlan : IDisposable
         return input.BaseStream.Position == input.BaseStream.Length
             ? change
             : change with { Rank = input.ReadInt64(), IsMove = input.ReadBoolean() };
+    }
+
+    private void Sync()
+    {
+        if (_file is FileStream file)
+        {
+            file.Flush();
+            FileDisk.Sync(file.SafeFileHandle, file.Name);
+        }
     }
 
     private void WriteHeader()

@@ -115,8 +115,7 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
         var json = new JsonObject { ["format"] = FormatVersion, ["nodes"] = Nodes, ["port"] = Port, ["token"] = Token };
         json.WithOptional("secure", IsSecure ? true : null);
 
-        // The rename makes the write atomic. It needs no fsync, because each node stores its own identity durably.
-        File.WriteAllText($"{path}.new", OutputFormat.Document(json));
-        File.Move($"{path}.new", path);
+        // The file must be durable before a node stores the token, because that node refuses any other.
+        NewFile.Write(path, OutputFormat.Document(json), NewFile.Public);
     }
 }

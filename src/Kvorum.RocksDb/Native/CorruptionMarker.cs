@@ -1,4 +1,5 @@
 using Kvorum.Kv;
+using Kvorum.Storage;
 
 namespace Kvorum.RocksDb;
 
@@ -15,6 +16,7 @@ internal static class CorruptionMarker
         try
         {
             File.WriteAllText(Path.Combine(path, Name), damage);
+            FileDisk.SyncName(Path.Combine(path, Name));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kvorum.Node;
 
 namespace Kvorum.Server;
 
@@ -25,7 +26,7 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
         var marker = Path.Combine(dataPath, MarkerName);
         if (isEmpty)
         {
-            TryChange(() => File.WriteAllBytes(marker, []));
+            TryChange(() => DirectoryNote.SaveInExisting(dataPath, MarkerName, []));
         }
 
         return isEmpty || File.Exists(marker);

@@ -146,6 +146,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
     {
         DirectoryNote.Save(_path, MarkerName, Encoding.ASCII.GetBytes($"{ids}\n{Text(written)}\n{hash}\n"));
         File.SetLastWriteTimeUtc(At(MarkerName), written);
+        using var marker = File.OpenHandle(At(MarkerName), access: FileAccess.Write, share: FileShare.ReadWrite);
+        FileDisk.Sync(marker, At(MarkerName));
     }
 
     /// <summary>

@@ -27,13 +27,15 @@ internal static class ForcedCluster
     /// </summary>
     public static void RecordFlag(ServerOptions options)
     {
+        var marker = Path.Combine(options.DataPath, DoneName);
         if (options.ForcesNewCluster)
         {
             DirectoryNote.Save(options.DataPath, DoneName, []);
         }
-        else
+        else if (File.Exists(marker))
         {
-            File.Delete(Path.Combine(options.DataPath, DoneName));
+            File.Delete(marker);
+            FileDisk.SyncName(marker);
         }
     }
 

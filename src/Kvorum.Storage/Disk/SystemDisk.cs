@@ -120,6 +120,29 @@ internal sealed class SystemDisk : IDisk
         }
     }
 
+    /// <summary>
+    /// Syncs the parent of a path, to make its name durable. Errors that mean missing permission or support are
+    /// ignored, because the path may be a mounted volume whose parent is unreadable or belongs to a read-only image.
+    /// </summary>
+    internal static void SyncName(string path)
+    {
+        if (Path.GetDirectoryName(path) is { } parent
+            && TrySyncDirectory(parent) is not (0 or Libc.AccessDenied or Libc.Invalid or Libc.ReadOnly
+                or Kernel32.AccessDenied or Kernel32.WriteProtected or Kernel32.SharingViolation) and var error)
+        {
+            throw SyncFailed("fsync of directory", parent, error);
+        }
+    }
+
+    internal static void Sync(SafeFileHandle file, string path)
+    {
+        var error = OperatingSystem.IsWindows() ? Kernel32.Flush(file) : Libc.SyncAll(file);
+        if (error is not (0 or Libc.Invalid))
+        {
+            throw SyncFailed("fsync", path, error);
+        }
+    }
+
     internal static IOException Failed(string call, string path, int error) => error == Kernel32.FileNotFound
         ? new FileNotFoundException(Describe(call, path, error))
         : new IOException(Describe(call, path, error), error);
@@ -146,21 +169,6 @@ internal sealed class SystemDisk : IDisk
 
         using var handle = Libc.OpenDirectory(path);
         return handle.IsInvalid ? Marshal.GetLastPInvokeError() : Libc.SyncAll(handle);
-    }
-
-    /// <summary>
-    /// Syncs the parent of a directory, to make the directory's name durable. Errors that mean missing permission or
-    /// support are ignored, because the directory may be a mounted volume whose parent is unreadable or belongs to a
-    /// read-only image.
-    /// </summary>
-    private static void SyncName(string directory)
-    {
-        if (Path.GetDirectoryName(directory) is { } parent
-            && TrySyncDirectory(parent) is not (0 or Libc.AccessDenied or Libc.Invalid or Libc.ReadOnly
-                or Kernel32.AccessDenied or Kernel32.WriteProtected or Kernel32.SharingViolation) and var error)
-        {
-            throw SyncFailed("fsync of directory", parent, error);
-        }
     }
 
     private static void Restrict(string path, UnixFileMode mode)
