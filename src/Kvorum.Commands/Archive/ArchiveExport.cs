@@ -6,8 +6,11 @@ namespace Kvorum.Commands.Archive;
 /// <summary>
 /// Exports one point in time of an archive as a temporary snapshot file, which is then restored like any other.
 /// </summary>
-internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
+internal sealed class ArchiveExport(RestoreTarget target, ReplayEngine scratch) : IDisposable
 {
+    /// <summary>The data directory. It is marked from the beginning, so that no node starts there too early.</summary>
+    public RestoreTarget Target => target;
+
     /// <summary>
     /// The snapshot's path. It ends in .tmp, so that the remains of a killed restore do not look like a backup.
     /// </summary>
@@ -25,25 +28,21 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
     /// <summary>The highest revision in any of the archive's timelines, which clients may have seen.</summary>
     public long HighestRevision { get; private set; }
 
-    /// <param name="node">The target node. Temporary files go on the same disk as its data directory.</param>
+    /// <param name="node">The target node. Temporary files go into its data directory.</param>
     public static ArchiveExport Create(
         ArchiveSource archive, PointInTime moment, ServerOptions node, CancellationToken cancel)
     {
-        var period = archive.Locate(moment, ArchiveSource.Find, cancel);
-        var hasOthers = archive.TimelineName is null && Server.Archive.Timeline.All(archive.Store, cancel).Count > 1;
-        new RestoreTarget(node.DataPath, node.DataPath).Dispose(); // Validate the target before the long replay.
-        var parent = node.DataPath;
-        while (!Directory.Exists(parent) && Path.GetDirectoryName(parent) is { } above)
-        {
-            parent = above;
-        }
-
-        var name = $".kvorum-restore-{Server.Archive.ArchiveFormat.HashOf(node.DataPath):x16}";
-        var scratch = new ReplayEngine(Path.Combine(parent, name), isOnDisk: node.Engine is not null);
+        var target = new RestoreTarget(node.DataPath, node.DataPath);
+        ReplayEngine? scratch = null;
         try
         {
+            var period = archive.Locate(moment, ArchiveSource.Find, cancel);
+            var hasOthers = archive.TimelineName is null
+                && Server.Archive.Timeline.All(archive.Store, cancel).Count > 1;
+            var name = $".kvorum-restore-{Server.Archive.ArchiveFormat.HashOf(node.DataPath):x16}";
+            scratch = new ReplayEngine(Path.Combine(node.DataPath, name), isOnDisk: node.Engine is not null);
             var replay = new ArchiveReplay(archive, scratch.Engine, cancel);
-            var export = new ArchiveExport(scratch) { Timeline = period.Timeline.Name, HasOthers = hasOthers };
+            var export = new ArchiveExport(target, scratch) { Timeline = period.Timeline.Name, HasOthers = hasOthers };
             using (replay.Show("replaying"))
             {
                 replay.Restore(period, moment);
@@ -58,7 +57,8 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
         }
         catch
         {
-            scratch.Dispose();
+            scratch?.Dispose();
+            target.Dispose();
             throw;
         }
     }
@@ -71,7 +71,11 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
     /// </summary>
     public long IncreaseIn(long steps) => steps * (((HighestRevision - Revision + (steps / 2)) / steps) + 1);
 
-    public void Dispose() => scratch.Dispose();
+    public void Dispose()
+    {
+        scratch.Dispose();
+        target.Dispose();
+    }
 
     /// <summary>Captures the replayed state, and throws if a migration had copied only a part of the keys.</summary>
     /// <exception cref="Server.Archive.ArchiveException">The state is from the middle of a migration.</exception>

@@ -124,7 +124,7 @@ internal sealed class RestoreRun
             Cancel = stop,
         };
         var file = export?.FilePath ?? SnapshotArgument.Read(parsed, _file);
-        var result = Import(settings, file, import, progress);
+        var result = Import(settings, file, import, export?.Target, progress);
 
         // DataDir is never null after the settings have been read.
         var isOwned = DirectoryOwner.TakeOverContents(settings.DataDir!);
@@ -195,7 +195,7 @@ internal sealed class RestoreRun
     }
 
     private EtcdImportResult Import(
-        ServeSettings settings, string file, EtcdImportOptions import, BackupProgress progress)
+        ServeSettings settings, string file, EtcdImportOptions import, RestoreTarget? held, BackupProgress progress)
     {
         try
         {
@@ -203,7 +203,7 @@ internal sealed class RestoreRun
             {
                 // Clear the archive key. The user may have passed it without --archive, only to decrypt the archive
                 // that is being restored.
-                return EtcdImport.Run(settings.ToServerOptions() with { ArchiveKeyPath = null }, file, import);
+                return EtcdImport.Run(settings.ToServerOptions() with { ArchiveKeyPath = null }, file, import, held);
             }
         }
         catch (OperationCanceledException)

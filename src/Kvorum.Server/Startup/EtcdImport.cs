@@ -103,12 +103,17 @@ public static class EtcdImport
     /// <exception cref="InvalidDataException">
     /// The file is not a snapshot or is corrupt. Nothing was created.
     /// </exception>
-    public static EtcdImportResult Run(ServerOptions options, string snapshotPath, EtcdImportOptions? import = null)
+    public static EtcdImportResult Run(ServerOptions options, string snapshotPath, EtcdImportOptions? import = null) =>
+        Run(options, snapshotPath, import ?? new EtcdImportOptions(), held: null);
+
+    /// <param name="held">The data directory, if the caller has already marked it as being restored.</param>
+    internal static EtcdImportResult Run(
+        ServerOptions options, string snapshotPath, EtcdImportOptions import, RestoreTarget? held)
     {
-        import ??= new EtcdImportOptions();
         import.Validate();
         options = OptionCheck.Resolve(options);
-        using var target = new RestoreTarget(options.DataPath, snapshotPath);
+        var target = held ?? new RestoreTarget(options.DataPath, snapshotPath);
+        using var own = held is null ? target : null;
         using var content = new SnapshotContent(
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
         if (import.PassesLastRestore && RestoreRecord.ReadBeside(options) is > 0 and var last)

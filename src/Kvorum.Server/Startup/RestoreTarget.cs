@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Storage;
 
 namespace Kvorum.Server;
 
@@ -62,6 +63,8 @@ internal sealed class RestoreTarget : IDisposable
                 throw new IOException($"{_path} is in use by another process. Use another --data-dir.");
             }
 
+            FileDisk.Sync(_marker.SafeFileHandle, _marker.Name);
+            FileDisk.SyncName(_marker.Name);
             RemoveOwnFiles();
         }
         catch

@@ -58,12 +58,14 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         var options = _node.Options() with { DataPath = _node.Folder.At("restored") };
         using (var export = ArchiveExport.Create(_node.Source(), new PointInTime(revision), options, Cancel))
         {
-            Server.EtcdImport.Run(options, export.FilePath);
+            var early = await Assert.ThrowsAsync<IOException>(() => _node.StartAsync(options));
+            Assert.Contains("incomplete restore", early.Message);
+            Server.EtcdImport.Run(options, export.FilePath, new(), export.Target);
         }
 
         await _node.StartAsync(options);
         Assert.Equal(quota.Encode(), Assert.Single(_node.Server.Context.Gate.Quotas.All).Encode());
-        Assert.Empty(Directory.GetDirectories(_node.Folder.Path, ".kvorum-restore-*"));
+        Assert.Empty(Directory.GetDirectories(_node.Folder.Path, ".kvorum-restore-*", SearchOption.AllDirectories));
 
         Task SetAsync(Kv.Quota one) =>
             _node.Server.Context.Gate.RunningNode.ProposeAsync(new Kv.SetQuota(one), Wait.Usual, Cancel);
