@@ -24,7 +24,7 @@ internal sealed class SalvageEngines(string source, string scratchPath, Cancella
     public IEngine OpenEmpty() => IsOnDisk ? RocksEngine.Open(NextPath(), new RocksOptions()) : MemoryEngine.Create();
 
     /// <exception cref="EngineCorruptException">The node's engine is damaged.</exception>
-    public IEngine OpenCopy()
+    public IEngine OpenCopy(Action<string> reportDamage)
     {
         var copy = Directory.CreateDirectory(NextPath()).FullName;
         var files = RocksDirectory.FilesOf(source);
@@ -34,9 +34,13 @@ internal sealed class SalvageEngines(string source, string scratchPath, Cancella
             Copy(file, Path.Combine(copy, Path.GetFileName(file)));
         }
 
-        return files.Count == 0 || HasManifest(copy)
-            ? RocksEngine.Open(copy, new RocksOptions())
-            : throw new EngineCorruptException($"{source} has no manifest.");
+        if (files.Count > 0)
+        {
+            var manifest = ManifestIn(copy) ?? throw new EngineCorruptException($"{source} has no manifest.");
+            DropTornEnd(manifest, reportDamage);
+        }
+
+        return RocksEngine.Open(copy, new RocksOptions());
     }
 
     /// <summary>
@@ -47,12 +51,14 @@ internal sealed class SalvageEngines(string source, string scratchPath, Cancella
         || name.StartsWith("MANIFEST-", StringComparison.Ordinal) || name.EndsWith(".sst", StringComparison.Ordinal);
 
     /// <summary>
-    /// Whether the manifest exists. Without it, RocksDB would create an empty database or report a misleading I/O
-    /// error.
+    /// Returns the current manifest's path, or null. Without one, RocksDB would create an empty database or report a
+    /// misleading I/O error.
     /// </summary>
-    private static bool HasManifest(string path) =>
+    private static string? ManifestIn(string path) =>
         new FileInfo(Path.Combine(path, Current)) is { Exists: true, Length: < 256 } current
-        && File.Exists(Path.Combine(path, File.ReadAllText(current.FullName).TrimEnd('\n')));
+            ? Directory.GetFiles(path, "MANIFEST-*")
+                .FirstOrDefault(file => Path.GetFileName(file) == File.ReadAllText(current.FullName).TrimEnd('\n'))
+            : null;
 
     /// <summary>
     /// Copies a file. It avoids <c>File.Copy</c>, which would preserve a read-only file mode, and whose errors do not
@@ -78,6 +84,24 @@ internal sealed class SalvageEngines(string source, string scratchPath, Cancella
             {
                 throw new EngineCorruptException(e.Message);
             }
+        }
+    }
+
+    /// <summary>
+    /// Truncates the copied manifest after its intact records, which takes the engine back to an earlier state. Never
+    /// do this to the node's own file: a synced record that was damaged later looks like a torn one, and RocksDB
+    /// deletes the SST files that no record lists.
+    /// </summary>
+    private void DropTornEnd(string manifest, Action<string> reportDamage)
+    {
+        using var file = File.Open(manifest, FileMode.Open);
+        var intact = RocksManifest.IntactBytesOf(file);
+        if (intact > 0 && intact < file.Length)
+        {
+            reportDamage(
+                $"{Path.Combine(source, Path.GetFileName(manifest))} has a torn or damaged record at offset {intact}. "
+                + $"Dropped the last {file.Length - intact} bytes from a copy of that file.");
+            file.SetLength(intact);
         }
     }
 

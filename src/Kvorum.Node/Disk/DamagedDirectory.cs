@@ -64,7 +64,7 @@ internal sealed class DamagedDirectory
     /// on-disk engine or from a snapshot, or else is empty.
     /// </summary>
     /// <param name="enginePath">The path of the node's engine, used only in messages.</param>
-    /// <param name="openKept">Opens a copy of that engine; null if the node has none on disk.</param>
+    /// <param name="openKept">Opens a copy of that engine, and reports damage; null if there is none on disk.</param>
     /// <param name="openEmpty">Opens an engine without rows.</param>
     /// <param name="export">
     /// Exports the state. If it finds the engine corrupt while reading the rows, it is called again with a state from
@@ -72,7 +72,8 @@ internal sealed class DamagedDirectory
     /// </param>
     /// <exception cref="InvalidDataException">An intact entry cannot be applied.</exception>
     public T Rebuild<T>(
-        string enginePath, Func<IEngine>? openKept, Func<IEngine> openEmpty, Func<RebuiltState, T> export)
+        string enginePath, Func<Action<string>, IEngine>? openKept, Func<IEngine> openEmpty,
+        Func<RebuiltState, T> export)
         where T : class
     {
         // Try the sources from newest to oldest: snapshots that are newer than the on-disk engine's state, then that
@@ -80,7 +81,7 @@ internal sealed class DamagedDirectory
         var snapshots = new Queue<StoredSnapshot>(_snapshots);
         try
         {
-            using var kept = openKept?.Invoke();
+            using var kept = openKept?.Invoke(_problems.Add);
             if (kept is { Applied.Value: > 0 })
             {
                 LastSeen = Math.Max(LastSeen, kept.Applied.Value);

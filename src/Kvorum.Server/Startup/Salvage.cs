@@ -65,8 +65,8 @@ internal sealed class Salvage : IDisposable
     /// <inheritdoc cref="DamagedDirectory.Rebuild" path="/param"/>
     /// <exception cref="InvalidDataException">No write can be salvaged.</exception>
     public SalvageResult Save(
-        string file, string scratchPath, string enginePath, Func<IEngine>? openKept, Func<IEngine> openEmpty,
-        CancellationToken cancel)
+        string file, string scratchPath, string enginePath, Func<Action<string>, IEngine>? openKept,
+        Func<IEngine> openEmpty, CancellationToken cancel)
     {
         var directory = new DamagedDirectory(_dataPath, _logPath, cancel);
         return directory.Rebuild(enginePath, openKept, openEmpty, state =>

@@ -27,6 +27,8 @@ public sealed class SalvageTests : IAsyncDisposable
 
     private string Snapshot => Directory.GetFiles($"{Data}/snap", "*.snap").Single();
 
+    private string Manifest => $"{Data}/engine/{File.ReadAllText($"{Data}/engine/CURRENT").TrimEnd()}";
+
     public async ValueTask DisposeAsync()
     {
         await _node.DisposeAsync();
@@ -96,6 +98,41 @@ public sealed class SalvageTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_torn_record_at_the_end_of_the_manifest_is_dropped_and_loses_nothing()
+    {
+        await WriteBeyondTheLogAsync();
+        Assert.Empty(Salvage().Damage);
+        var intact = new FileInfo(Manifest).Length;
+        byte[] torn = [1, 2, 3, 4, 93, 0, 1, 5, 6, .. new byte[91]];
+        await File.AppendAllBytesAsync(Manifest, torn, Cancel);
+
+        var result = Salvage();
+
+        Assert.Equal(Writes + 1, result.Revision);
+        Assert.Contains($"at offset {intact}. Dropped the last 100 bytes", Assert.Single(result.Damage));
+        Assert.StartsWith("Lost: nothing", SalvageCommand.LossOf(result));
+    }
+
+    [Fact]
+    public async Task Synced_records_that_the_manifest_has_lost_are_reported_as_a_loss()
+    {
+        await WriteBeyondTheLogAsync();
+        var bytes = await File.ReadAllBytesAsync(Manifest, Cancel);
+        SalvageResult result;
+        do // The log still holds the writes of the last records.
+        {
+            bytes = bytes[..(int)RocksManifest.IntactBytesOf(new MemoryStream(bytes))];
+            bytes[^1] ^= 0xFF;
+            await File.WriteAllBytesAsync(Manifest, bytes, Cancel);
+            result = Salvage();
+        }
+        while (result.Revision == Writes + 1);
+
+        Assert.Contains("torn or damaged record", result.Damage[0]);
+        Assert.Matches($"^Lost: log entries .* after revision {result.Revision} ", SalvageCommand.LossOf(result));
+    }
+
+    [Fact]
     public async Task Without_any_intact_state_nothing_is_saved()
     {
         await WriteAsync("memory", hasSnapshot: true);
@@ -160,15 +197,36 @@ public sealed class SalvageTests : IAsyncDisposable
         RandomAccess.Write(file, new byte[Math.Min(512, RandomAccess.GetLength(file) - offset)], offset);
     }
 
+    /// <summary>Leaves several SST files, and a log that begins after the writes of the first.</summary>
+    private async Task WriteBeyondTheLogAsync()
+    {
+        UseEngine("rocksdb");
+        await _node.StartAsync(_options, waits: false);
+        await _node.Client.PutAsync("key 1", "", cancel: Cancel);
+        await _node.StopAsync();
+        var first = Segment;
+        await _node.StartAsync(_options with { SnapshotEntries = 25, TrailingEntries = 1 }, waits: false);
+        for (var write = 2; write <= Writes; write++)
+        {
+            await _node.Client.PutAsync($"key {write}", new byte[120_000], cancel: Cancel);
+        }
+
+        await Wait.UntilAsync("the deletion of the first segment", Wait.Usual, () => !File.Exists(first));
+        await _node.StopAsync();
+    }
+
+    private void UseEngine(string engine)
+    {
+        var flags = new Dictionary<string, string> { ["engine"] = engine, ["data-dir"] = Data };
+        var settings = ServeSettingsReader.Read(flags, new Dictionary<string, string>(), []);
+        _options = _options with { Engine = settings.ToServerOptions().Engine };
+    }
+
     /// <param name="hasSnapshot">One that holds about two thirds of the writes.</param>
     private async Task WriteAsync(string engine, bool hasSnapshot)
     {
-        var flags = new Dictionary<string, string> { ["engine"] = engine, ["data-dir"] = Data };
-        _options = _options with
-        {
-            Engine = ServeSettingsReader.Read(flags, new Dictionary<string, string>(), []).ToServerOptions().Engine,
-            SnapshotEntries = hasSnapshot ? 20 : null,
-        };
+        UseEngine(engine);
+        _options = _options with { SnapshotEntries = hasSnapshot ? 20 : null };
         await _node.StartAsync(_options, waits: false);
         for (var write = 1; write <= Writes; write++)
         {
