@@ -71,6 +71,8 @@ restore:
   at: ""
   # The archive's timeline, if the restore asks for one.
   timeline: ""
+  # The restore's `--bump-revision`. Raise it each time you restore the same backup. Empty: the command's default.
+  bumpRevision: ""
 
 metrics:
   serviceMonitor:

@@ -32,6 +32,9 @@ public sealed class ChartTests
     [InlineData("restore.file=s3://b/p,restore.existingClaim=old", "restore: expected no existingClaim")]
     [InlineData("restore.file=s3://b/p,restore.at=10m ago", "/restore/at")]
     [InlineData("restore.at=7", "restore: expected a file")]
+    [InlineData("restore.bumpRevision=7", "restore: expected a file")]
+    [InlineData("restore.file=s3://b/p,restore.bumpRevision=-1", "/restore/bumpRevision")]
+    [InlineData("restore.file=s3://b/p,restore.bumpRevision=many", "/restore/bumpRevision")]
     [InlineData("settings.data-dir=/tmp", "settings.data-dir: expected")]
     [InlineData("settings.auto-join=false", "settings.auto-join: expected")]
     [InlineData(@"podLabels.app\.kubernetes\.io/name=other", "podLabels: expected")]
@@ -40,6 +43,21 @@ public sealed class ChartTests
         var (code, output) = await Chart.TryHelmAsync(null, "template", "kvorum", Chart.Folder, "--set", values);
         Assert.Equal(1, code);
         Assert.Contains(message, output, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("2000000000", "2000000000")]
+    [InlineData("\"7\"", "7")]
+    [InlineData("0", "0")]
+    [InlineData("\"\"", null)]
+    [InlineData("null", null)]
+    public async Task A_restore_gets_a_revision_increase_only_if_one_is_set(string json, string? expected)
+    {
+        string[] values = ["--set=restore.file=s3://b/p", $"--set-json=restore.bumpRevision={json}"];
+        var manifests = await Chart.RenderAsync(values);
+
+        Assert.Equal(expected, manifests.Split("- --bump-revision=").ElementAtOrDefault(1)?.Split('\n')[0]);
+        Assert.Equal(manifests, await Chart.RenderAsync(values));
     }
 
     [Fact]

@@ -164,6 +164,28 @@ public sealed class ReleaseTests(ControlPlane plane)
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    public Task A_recreated_pod_keeps_its_restored_data_and_a_new_installation_refuses_it() => Release.RunAsync(
+        plane, async release =>
+    {
+        const string Values = "--set=replicaCount=1,restore.existingClaim=old,restore.file=one.db";
+        await SaveBackupAsync(Path.Combine(await release.CreateClaimAsync("old"), "one.db"));
+        await release.InstallAsync(Values);
+        await release.SettleAsync(1);
+        Assert.Equal(0, (await release[0].Container.ExecAsync(["kvorum", "put", "key/0", "later"])).Code);
+
+        await release.DeletePodsAsync(0);
+        await release.SettleAsync(1);
+        Assert.Equal((0, "later"), await release[0].Container.ExecAsync(["kvorum", "get", "key/0"]));
+        Assert.DoesNotContain("exit 1 restore", release.Kubelet.Events);
+
+        await release.HelmAsync("uninstall", "kvorum");
+        await release.UntilAsync("the pod to go", () => release.Kubelet.Find(Release.NameOf(0)) is null);
+        await release.InstallAsync(Values);
+        await release.UntilAsync("the refusal", () => release.Kubelet.Events.Contains("exit 1 restore"));
+    });
+
+    [Fact]
     [Trait("Campaign", "long")]
     public Task A_restored_release_survives_an_outage_and_refuses_to_shrink_below_its_quorum() => Release.RunAsync(
         plane, async release =>

@@ -65,6 +65,23 @@ public sealed class RestoreValuesTests(ControlPlane plane)
     }
 
     [Fact]
+    public async Task The_restore_step_stays_the_same_until_the_release_is_installed_again()
+    {
+        await plane.CreateNamespaceAsync(_space);
+        var first = await StepAsync();
+        Assert.Equal(first, await StepAsync());
+
+        Assert.Equal(0, (await plane.TryHelmAsync(_space, "uninstall", "kvorum")).Code);
+        Assert.NotEqual(first, await StepAsync());
+
+        async Task<string> StepAsync()
+        {
+            Assert.Equal(Restores, await DeployAsync(Backup));
+            return $"{(await plane.SendAsync(HttpMethod.Get, SetPath))["spec"]?["template"]}";
+        }
+    }
+
+    [Fact]
     public async Task Volumes_without_a_record_or_a_history_get_no_restore_step()
     {
         await plane.CreateNamespaceAsync(_space);

@@ -7,8 +7,8 @@
 {{- fail "restore: expected no existingClaim with a file in a bucket, found one" }}
 {{- else if and (not $isBucket) (ne (empty $restore.file) (empty $restore.existingClaim)) }}
 {{- fail "restore: expected both existingClaim and file, or a file that begins with s3://, found one" }}
-{{- else if and (or $restore.at $restore.timeline) (not $restore.file) .Release.IsInstall }}
-{{- fail "restore: expected a file with at or timeline, found none" }}
+{{- else if and (or $restore.at $restore.timeline $restore.bumpRevision) (not $restore.file) .Release.IsInstall }}
+{{- fail "restore: expected a file with at, timeline or bumpRevision, found none" }}
 {{- else if $restore.file }}
 {{- if not (hasKey .Release $key) }}
 {{- $_ := set .Release $key (include "kvorum.isRestoreDue" .) }}
@@ -84,6 +84,20 @@ The charts up to 0.4 left no record, so the StatefulSet's revisions tell whether
 {{- print .Values.restore.existingClaim $args | sha256sum | trunc 16 }}
 {{- end }}
 
+{{/*
+Tells this installation from an earlier one whose volumes were kept. It is drawn once, and the ConfigMap remembers it.
+Under 'helm template', where even the lookup of a list is empty, it is constant so that each rendering is the same.
+*/}}
+{{- define "kvorum.installation" -}}
+{{- $key := print "kvorum installation of " .Template.BasePath }}
+{{- if not (hasKey .Release $key) }}
+{{- $members := lookup "v1" "ConfigMap" .Release.Namespace (print (include "kvorum.name" .) "-members") }}
+{{- $new := empty (lookup "apps/v1" "StatefulSet" .Release.Namespace "") | ternary "rendered" (randAlphaNum 16) }}
+{{- $_ := set .Release $key (dig "metadata" "annotations" "kvorum/installation" $new $members) }}
+{{- end }}
+{{- get .Release $key }}
+{{- end }}
+
 {{/* What the ConfigMap remembers for later upgrades. A finished restore's record lasts as long as its data. */}}
 {{- define "kvorum.restoreRecord" -}}
 {{- if .Values.restore.file }}
@@ -119,6 +133,10 @@ none
 - {{ include "kvorum.text" (print "--" $flag "=" (kindIs "string" . | ternary . (toJson .))) }}
 {{- end }}
 {{- end }}
+{{- /* As text, because 'with' would drop the number 0. */}}
+{{- with get $restore "bumpRevision" | toJson | trimAll "\"" | replace "null" "" }}
+- --bump-revision={{ . }}
+{{- end }}
 {{- end }}
 
 {{- define "kvorum.restoreContainer" -}}
@@ -129,11 +147,22 @@ none
 {{- end -}}
 - name: restore
   {{- include "kvorum.container" . | nindent 2 }}
-  # A pod that is recreated while the cluster serves must not restore again. 3 means "no such key".
+  # A recreated pod must not restore again. The marker says that this restore found the volume without a node, so any
+  # data is its own. A pod with a new volume joins if the cluster serves; 3 means "no such key".
   command:
     - sh
     - -c
-    - kvorum get any --endpoints "$0" > /dev/null 2>&1; case $? in 0 | 3) ;; *) exec kvorum "$@" ;; esac
+    - |
+      marker=/var/lib/kvorum/.chart-restore
+      id={{ print (include "kvorum.restoreId" .) (include "kvorum.installation" .) | sha256sum | trunc 32 }}
+      if [ ! -e "${KVORUM_DATA_DIR:-/var/lib/kvorum}/member.json" ]; then
+        echo "$id" > "$marker" && sync "$marker" || exit
+      elif grep -qsx "$id" "$marker"; then
+        echo "Skipped the restore: this volume's cluster already started from the same restore values."
+        exit
+      fi
+      kvorum get any --endpoints "$0" > /dev/null 2>&1
+      case $? in 0 | 3) echo "Skipped the restore: the cluster is serving." ;; *) exec kvorum "$@" ;; esac
     - {{ join "," $endpoints }}
   args:
     {{- include "kvorum.restoreArgs" . | nindent 4 }}

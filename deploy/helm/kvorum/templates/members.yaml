@@ -13,6 +13,9 @@ metadata:
   annotations:
     kvorum/chart: {{ quote .Chart.Name }}
     kvorum/restore: {{ include "kvorum.restoreRecord" . | quote }}
+    {{- if include "kvorum.isRestoring" . }}
+    kvorum/installation: {{ include "kvorum.installation" . | quote }}
+    {{- end }}
 data:
   KVORUM_INITIAL_CLUSTER: >-
     {{ join "," $members }}
