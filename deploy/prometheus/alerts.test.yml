@@ -104,3 +104,14 @@ tests:
           - { labels: '{alertname="KvorumRequestsFail", job="bad"}', value: 1 }
           - { labels: '{alertname="KvorumWeakened", job="bad"}', value: 1 }
           - { labels: '{alertname="KvorumNeedsAttention", job="bad"}', value: 1 }
+  - name: replicas differ
+    interval: 1m
+    input_series:
+      - { series: 'kvorum_problem{job="outvoted", code="state-differs", severity="broken"}', values: _x20 1 }
+      - { series: 'kvorum_problem{job="tied", code="state-differs", severity="weak"}', values: _x18 1x2 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvorumRequestsFail", job="outvoted"}', value: 1 }
+          - { labels: '{alertname="KvorumWeakened", job="tied"}', value: 1 }

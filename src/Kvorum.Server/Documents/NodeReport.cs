@@ -85,6 +85,10 @@ internal sealed record NodeReport
     /// </summary>
     public string StateHash { get; set; } = "";
     public ulong StateHashIndex { get; set; }
+
+    /// <summary>The state hashes at a few recent log indexes; null without any, and for releases up to 0.6.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyDictionary<ulong, string>? StateHashes { get; set; }
     public bool HasQuorum { get; set; }
     public bool MayVote { get; set; }
     public string? NoVoteReason { get; set; }

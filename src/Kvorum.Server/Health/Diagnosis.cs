@@ -85,7 +85,8 @@ internal static class Diagnosis
     /// </summary>
     public static IReadOnlyList<Finding> Merge(IReadOnlyList<Finding> observed, IEnumerable<NodeReport> nodes)
     {
-        var reported = nodes.SelectMany(node => node.SelfCheck?.Problems ?? []).DistinctBy(problem => problem.Key)
+        var reported = nodes.SelectMany(node => node.SelfCheck?.Problems ?? [])
+            .OrderBy(problem => problem.Severity).DistinctBy(problem => problem.Key)
             .Where(problem => !observed.Any(known => known.Code == problem.Code && Covers(known, problem)));
         Finding[] all = [.. observed, .. reported];
         return

@@ -87,8 +87,7 @@ internal static class NodeFindings
             Severity.Broken, "state-differs",
             $"{string.Join(", ", group.Select(node => node.Name))} do not have the same state at log index "
                 + $"{group.Key}.",
-            "Find the divergent node with 'kvorum check consistency'. Stop it, keep its directory for a bug report, "
-                + "and restart it with an empty one and --join URL in place of --initial-cluster.")
+            ReplicaFindings.Advice)
         {
             Nodes = [.. group.Select(node => node.Name)],
         });

@@ -28,6 +28,8 @@ internal sealed partial class SelfCheck(
     private volatile SelfReport _forecasts = SelfReport.Empty;
     private Dictionary<string, Finding> _logged = [];
 
+    public ReplicaComparison Replicas { get; } = new(context, sources);
+
     /// <summary>
     /// Returns the current report. It takes a fresh sample, so a problem disappears as soon as its cause does.
     /// Thread-safe.
@@ -63,6 +65,7 @@ internal sealed partial class SelfCheck(
             ? []
             : new LastingProblems([.. window, now], context.Members.NameOf, own.ElectionTimeoutMs).Find();
         var problems = Diagnosis.OfOneNode(own).Concat(lasting).Concat(sources.Splits()).Concat(Limits(own.Name))
+            .Concat(Replicas.Findings)
             .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
         return _forecasts with
         {

@@ -170,6 +170,7 @@ public sealed partial class KvorumServer
             Archive = () => archiver?.Status(),
             Splits = () => identity.Findings,
             Marks = () => host.Node.Marks,
+            Hashes = () => host.Node.Hashes.ToArray(),
         };
 
     /// <summary>
@@ -220,6 +221,7 @@ public sealed partial class KvorumServer
         jobs.Start(Job.Mirror, mirror is null ? null : mirror.RunAsync);
         jobs.Start(Job.Archive, archiver is null ? null : archiver.RunAsync);
         jobs.Start(Job.SelfCheck, SelfCheck.RunAsync);
+        jobs.Start(Job.ReplicaComparison, SelfCheck.Replicas.RunAsync);
         jobs.Start(Job.MembershipWatch, _watch.RunAsync);
         jobs.Start(Job.MemoryBudget, _context.RunBudgetAsync);
     }

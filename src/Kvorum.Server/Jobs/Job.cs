@@ -29,6 +29,7 @@ internal enum Job
     PeerReverseDial,
     PeerUrlUpdate,
     RemovalWatch,
+    ReplicaComparison,
     RestoreRecord,
     ScheduledBackup,
     SelfCheck,

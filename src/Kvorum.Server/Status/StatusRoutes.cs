@@ -110,6 +110,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             RequiredVersion = status.RequiredVersion,
             StateHash = $"{status.StateHash:x16}",
             StateHashIndex = status.StateHashIndex,
+            StateHashes = RecentHashes(),
             HasQuorum = status.HasQuorum,
             MayVote = status.MayVote,
             NoVoteReason = status.MayVote ? null : NoVoteReason(status),
@@ -147,6 +148,9 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
 
         return values;
     }
+
+    private Dictionary<ulong, string>? RecentHashes() =>
+        sources.Hashes() is [_, ..] hashes ? hashes.ToDictionary(one => one.Index, one => $"{one.Hash:x16}") : null;
 
     private Dictionary<string, long> RoundTripsOf(NodeStatus status) =>
         ByName(status.Members, member => member.IsConnected ? context.Metrics.RecentRoundTripOf(member.Node) : null)

@@ -1,0 +1,61 @@
+namespace Kvorum.Server.Doctor;
+
+/// <summary>Finds replicas with different state hashes at the same log index, which lag cannot explain.</summary>
+internal static class ReplicaFindings
+{
+    public const string Advice =
+        "Run 'kvorum check consistency'. If no majority of the voters agrees, save a backup from each node and keep "
+        + $"all directories. Otherwise stop the node that differs, {Replace}";
+
+    private const string Replace = "keep its directory for a bug report, and restart it with an empty one and "
+        + "--join URL in place of --initial-cluster.";
+
+    /// <summary>Returns what a node reports. Only its own divergence is severe, as that fails health checks.</summary>
+    public static IEnumerable<Finding> Of(NodeReport own, IEnumerable<NodeReport> others)
+    {
+        string[] voters =
+            [.. own.MemberKinds?.Where(one => one.Value is "voter" or "leaving").Select(one => one.Key) ?? []];
+        var differences = others.Where(other => other.ClusterId == own.ClusterId).Append(own).SelectMany(HashesOf)
+            .GroupBy(one => one.Index).Where(at => at.DistinctBy(one => one.Hash).Count() > 1)
+            .OrderBy(at => at.Key).ToArray();
+        Finding[] outvoted =
+        [
+            .. from at in differences
+               from majority in at.GroupBy(one => one.Hash, one => one.Node)
+               where 2 * majority.Intersect(voters).Count() > voters.Length
+               from one in at
+               where one.Hash != majority.Key
+               select Outvoted(one, majority, isOwn: one.Node == own.Name),
+        ];
+        return outvoted.Length > 0
+            ? outvoted.DistinctBy(finding => finding.Key)
+            : differences.Take(1).Select(at => Undecided(at.Key, at.Select(one => one.Node)));
+    }
+
+    private static IEnumerable<ReplicaHash> HashesOf(NodeReport node) =>
+        (node.StateHashes?.Select(one => new ReplicaHash(node.Name, one.Key, one.Value)) ?? [])
+            .Append(new(node.Name, node.StateHashIndex, node.StateHash))
+            .Where(one => one.Index > 0 && node.State != "Stopped").DistinctBy(one => one.Index);
+
+    private static Finding Outvoted(ReplicaHash one, IEnumerable<string> majority, bool isOwn) => new(
+        isOwn ? Severity.Broken : Severity.Weak, "state-differs",
+        $"{one.Node} does not have the same state as {string.Join(", ", majority.Order(StringComparer.Ordinal))} at "
+            + $"log index {one.Index}.",
+        $"Stop {one.Node}, {Replace} This finding ends up to a minute later.")
+    {
+        Nodes = [one.Node],
+    };
+
+    private static Finding Undecided(ulong index, IEnumerable<string> nodes)
+    {
+        string[] names = [.. nodes.Order(StringComparer.Ordinal)];
+        return new Finding(
+            Severity.Weak, "state-differs",
+            $"{string.Join(", ", names)} do not have the same state at log index {index}.", Advice)
+        {
+            Nodes = names,
+        };
+    }
+
+    private sealed record ReplicaHash(string Node, ulong Index, string Hash);
+}
