@@ -36,8 +36,8 @@ public sealed class DataDirectory : IDisposable
     private const int LossBytesMax = 4096;
 
     private const string Remedy = "Restore the file or, if other members have the data, move the directory away and "
-        + "start the node with --join URL in place of --initial-cluster. Without them or a backup, use 'kvorum "
-        + "snapshot salvage'.";
+        + "start the node with --join URL in place of --initial-cluster. Without them, try 'kvorum snapshot "
+        + "salvage' before a backup.";
 
     private readonly IDisk _disk;
     private readonly IDisposable _lock;

@@ -181,7 +181,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
                 Endpoint = report.Endpoint,
                 Name = member.Name,
                 NodeId = member.Id,
-                Problem = $"another node responds at its client URL: {report.Name}",
+                Problem = $"{NodeReport.AnotherNode} at its client URL: {report.Name}",
             },
             _ => report,
         };

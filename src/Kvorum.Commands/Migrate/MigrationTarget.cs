@@ -20,8 +20,8 @@ internal sealed class MigrationTarget(KvorumClient client)
 
     public static CommandFailedException StartAgain(string cause) => new(
         ExitCode.Failed,
-        $"{cause} The target stays closed. Start again: stop its nodes, delete their data directories, start them and "
-        + "rerun 'kvorum migrate'.");
+        $"{cause} The target stays closed. Start again: stop its nodes, move their data directories away, start them "
+        + "and rerun 'kvorum migrate'.");
 
     public static Server.MigrationReport Parse(RestResponse response)
     {

@@ -47,8 +47,7 @@ internal static class EngineChoice
         {
             throw new UsageException(
                 $"--engine: expected 'rocksdb' (the engine of the node in '{dataPath}'), found 'memory'. Omit "
-                + "--engine, or move the directory away and use --join URL in place of --initial-cluster, "
-                + "so that the node recovers from its peers.");
+                + "--engine, or convert the data with 'kvorum engine convert'.");
         }
 
         if (asked is not EngineKind.RocksDb && !isOnDisk)

@@ -66,10 +66,10 @@ internal static class EngineSnapshots
         {
             throw new EngineCorruptException(
                 $"The data up to log entry {snapshot.LastIncluded.Index} is in this node's previous engine; the "
-                + $"current engine ends at entry {machine.Applied}. Start it with the same --engine as before. If the "
-                + "engine directory is lost, or to switch engines, move the whole data directory away and use "
-                + "--join URL in place of --initial-cluster: "
-                + "the node recovers from its peers. Without peers or a backup, use 'kvorum snapshot salvage'.");
+                + $"current engine ends at entry {machine.Applied}. Start it with the same --engine as before; "
+                + "'kvorum engine convert' switches engines. If the engine directory is lost, move the whole data "
+                + "directory away and use --join URL in place of --initial-cluster: the node recovers from its peers. "
+                + "Without peers, try 'kvorum snapshot salvage' before a backup.");
         }
     }
 

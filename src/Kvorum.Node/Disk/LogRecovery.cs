@@ -253,9 +253,9 @@ internal sealed class LogRecovery(
         {
             throw new DataDirectoryException(
                 $"{_problem} Lost: {_lost}. This node is the only voter it knows of, so no peer has a copy. It cannot "
-                + "start; the log was not changed. Restore the data directory from a backup or, if the cluster has "
-                + "gained other voters, remove the directory and add the node to the cluster again. Without either, "
-                + "'kvorum snapshot salvage' writes what is intact to a backup file.");
+                + "start; the log was not changed. If the cluster has gained other voters, move the directory away "
+                + "and add the node to the cluster again. Otherwise 'kvorum snapshot salvage' writes what is intact "
+                + "to a file. Restore from that file or from a backup, whichever is newer.");
         }
     }
 }

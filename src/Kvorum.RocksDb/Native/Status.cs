@@ -6,7 +6,7 @@ namespace Kvorum.RocksDb;
 /// <summary>Converts RocksDB's error strings to exceptions.</summary>
 internal static unsafe class Status
 {
-    private const string WithoutPeers = "Without peers or a backup, use 'kvorum snapshot salvage'.";
+    private const string WithoutPeers = "Without peers, try 'kvorum snapshot salvage' before a backup.";
 
     /// <param name="path">The database's directory, which RocksDB's messages sometimes omit.</param>
     /// <exception cref="EngineCorruptException">Stored bytes are damaged; the message names the file.</exception>
@@ -33,10 +33,9 @@ internal static unsafe class Status
     private static Exception Of(string text, string path) =>
         text.StartsWith("Corruption", StringComparison.Ordinal)
             ? new EngineCorruptException(
-                $"RocksDB found corrupt data in '{path}': {text}. It will not be served. Move the node's data "
-                + "directory away and restart the node with --join URL in place of --initial-cluster "
-                + "to recover from its peers "
-                + $"(docs/guide/operations.md). {WithoutPeers}")
+                $"RocksDB found corrupt data in '{path}': {text}. It will not be served. If a majority works without "
+                + "this node, move its data directory away and restart it with --join URL in place of "
+                + $"--initial-cluster to recover from its peers (docs/guide/operations.md). {WithoutPeers}")
             : new IOException(
                 text.Contains("No space left", StringComparison.Ordinal)
                     ? $"RocksDB ran out of disk space in '{path}': {text}. Free some space and restart the node; it "

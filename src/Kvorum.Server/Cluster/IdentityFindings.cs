@@ -42,7 +42,7 @@ internal sealed class IdentityFindings(ServerOptions options, MemberMetadata met
         + $"{member.Contact.Url} lists it as a member. Its disk was probably wiped or rolled back.",
         $"Stop {metadata.Name}, move its data directory away, and start it with --join URL in place of "
         + "--initial-cluster. That directory keeps any writes that it took alone. If it is meant to be a new cluster, "
-        + "stop the other members, or add --ignore-running-cluster.")
+        + $"stop the other members{(options.IsEmbedded ? "" : ", or add --ignore-running-cluster")}.")
     {
         Nodes = [metadata.Name],
     };

@@ -59,11 +59,15 @@ internal sealed class IdentityMonitor(
             ? "start this node without --force-new-cluster. "
             : $"move {UserInputText.Quote(options.DataPath)} away, and start this node with the cluster's "
                 + "--initial-cluster and --initial-cluster-state existing. ")
-        + $"To replace it, stop all its members and delete {SplitRecord.FileName} in this node's data directory. "
-        + (ReplacementClaim.IsWithheld(metadata, options, metadata.Members.Count)
-            ? "Then start this node with --ignore-running-cluster, because its --initial-cluster lists them. To run "
-                + "beside them, only add that flag."
-            : "To run beside it, add --ignore-running-cluster.");
+        + $"To replace it, stop all its members and delete {SplitRecord.FileName} in this node's data directory."
+        + (ReplacementClaim.IsWithheld(metadata, options, metadata.Members.Count), options.IsEmbedded) switch
+        {
+            (true, false) => " Then start this node with --ignore-running-cluster, because its --initial-cluster "
+                + "lists them. To run beside them, only add that flag.",
+            (false, false) => " To run beside it, add --ignore-running-cluster.",
+            (true, true) => " Then list only this node in --initial-cluster.",
+            (false, true) => "",
+        };
 
     /// <summary>Starts the monitor's background job. Call this before the node serves requests.</summary>
     public void Start(JobRunner jobs)

@@ -85,7 +85,7 @@ internal sealed class FindingsMonitor(ServerContext context, Func<NodeReport> ow
             var report = NodeReport.Parse(known.Endpoint, status, context.Time.GetUtcNow(), clock.Elapsed);
             if (report.Problem is null && report.NodeId != known.NodeId)
             {
-                var problem = $"another node responds at its URL: {report.Name}";
+                var problem = $"{NodeReport.AnotherNode} at its URL: {report.Name}";
                 return new NodeProbeResult(known with { Problem = problem }, null, null);
             }
 

@@ -20,6 +20,9 @@ internal sealed record StatusRelay(string Member, string Problem);
 /// <remarks>The setters are for the deserializer only (see <see cref="ServerJson"/>).</remarks>
 internal sealed record NodeReport
 {
+    /// <summary>The beginning of the <see cref="Problem"/> of a member whose address a different node uses.</summary>
+    public const string AnotherNode = "another node responds";
+
     /// <summary>The node's name; empty if no node has reported it.</summary>
     [JsonPropertyName("id")]
     public string Name { get; set; } = "";

@@ -20,8 +20,7 @@ internal static class DiskFindings
             yield return new Finding(
                 Severity.Broken, "alarm-corrupt",
                 "Alarm CORRUPT is active: the nodes' data differed. Reads and writes fail.",
-                "Find the divergent node with 'kvorum check consistency', restart it with an empty directory and "
-                    + "--join URL in place of --initial-cluster, then run 'kvorum alarm disarm'.");
+                $"{ReplicaFindings.Advice} Once the nodes agree, run 'kvorum alarm disarm'.");
         }
 
         if (alarms.Contains("NOSPACE"))

@@ -82,17 +82,33 @@ internal static class QuorumFindings
         var effect = checkup.Responding.All(node => node.Now.IsOutdated || !CanVote(node))
             ? "Writes and reads fail"
             : "Writes fail, and only local reads work";
-        var step = StepToQuorum(checkup, missing, quorum - able);
+        var advice = StepToQuorum(checkup, missing, quorum - able) is { } step
+            ? $"{step} Only if nodes are permanently lost: {Recovery(checkup, survivor)}"
+            : "Waiting does not help: only a leader can readmit a voter that lost data. To recover, "
+                + Recovery(checkup, survivor);
         return new Finding(
             Severity.Broken, "no-quorum",
             $"No quorum: {able} of {voters} voters available, {quorum} required. {effect}. {string.Join("; ", list)}.",
-            step is null
-                ? "Waiting does not help: only a leader can readmit a voter that lost data. To recover, "
-                    + Recovery(survivor)
-                : $"{step} Only if nodes are permanently lost: {Recovery(survivor)}")
+            AdviceIfMajorityMayServe(checkup) ?? advice)
         {
             Nodes = [.. missing.Select(node => node.Name)],
         };
+    }
+
+    /// <summary>
+    /// Returns the advice for nodes that may only be excluded from a working cluster, which a recovery would replace.
+    /// </summary>
+    /// <returns>Null if nothing indicates such a cluster.</returns>
+    private static string? AdviceIfMajorityMayServe(Checkup checkup)
+    {
+        var conflict = checkup.Responding.SelectMany(node => node.Now.SelfCheck?.Problems ?? [])
+            .FirstOrDefault(problem => problem.Code is Finding.ForeignDirectory or "split-cluster" or "restore-waits");
+        var leader = checkup.Responding.FirstOrDefault(node => node.Now is { IsLeader: true, HasQuorum: true });
+        return conflict is not null
+                ? $"Other nodes may still be serving. Resolve this first, and run this again: {conflict.What}"
+            : leader is not null
+                ? $"The leader still reports a quorum. Run this again with only {Where(leader)} in --endpoints."
+            : null;
     }
 
     /// <summary>Returns advice on how to regain the quorum.</summary>
@@ -126,11 +142,13 @@ internal static class QuorumFindings
 
     /// <summary>Returns advice on how to recover from a permanent loss of the quorum.</summary>
     /// <param name="survivor">The available voter with the most up-to-date log; null if there is none.</param>
-    private static string Recovery(NodeReport? survivor)
+    private static string Recovery(Checkup checkup, NodeReport? survivor)
     {
         if (survivor is null)
         {
-            return "restore a new cluster from a backup ('kvorum snapshot restore FILE').";
+            return "stop all nodes, and restore a new cluster from a backup into new directories ('kvorum snapshot "
+                + "restore FILE'), with an --initial-cluster of only the machines that exist."
+                + (checkup.IsForming ? " If the cluster never had data, start it with that list instead." : "");
         }
 
         var force = $"stop all nodes, start {survivor.Name} once with --force-new-cluster, and add the others with "
@@ -157,11 +175,14 @@ internal static class QuorumFindings
             : !isLed ? "The others form a majority"
             : spare <= 0 ? "The cluster is available but cannot tolerate another voter failure"
             : $"The cluster is available, and {spare} more may fail";
+        var restart = node.Now.Problem?.StartsWith(NodeReport.AnotherNode, StringComparison.Ordinal) == true
+            ? "Check which data directory the node at its address uses: it may be one of an earlier cluster."
+            : "Restart it with the same data directory; if it refuses, do what its log says.";
         return new Finding(
             isVoter ? Severity.Weak : Severity.Advice, "node-down",
             $"{Where(node)} does not respond: {node.Now.Problem}. {rest}.",
             isVoter
-                ? "Restart it with the same data directory; if it refuses, do what its log says. If its data is lost, "
+                ? $"{restart} If its data is lost, "
                     + "start it with an empty directory and --join URL in place of --initial-cluster. If its machine "
                     + $"is permanently lost, run 'kvorum member replace {node.Name} NEW --peer-url URL'."
                 : $"Start it, or remove it with 'kvorum member remove {node.Name}'.")

@@ -382,10 +382,12 @@ internal sealed class PeerTransport : ITransport
         // Check the text of the refusal to find out whether the peer's removal from the cluster is committed. The
         // peer's absence from _links does not prove that, because links are also removed for other reasons.
         var isRemoved = refusal.Contains(PeerIncarnationStore.RemovedText, StringComparison.Ordinal);
-        var removed = isRemoved ? IdentityExchange.RemovedLine : "";
+        var text = isRemoved
+            ? (_former.WhyRemoved(received.Hello.Node) ?? refusal) + IdentityExchange.RemovedLine
+            : refusal;
         return _links.ContainsKey(received.Hello.Node)
             ? (PeerVerdict.RefusedByNode, refusal)
-            : (PeerVerdict.NotAMember, (_former.WhyRemoved(received.Hello.Node) ?? refusal) + removed);
+            : (PeerVerdict.NotAMember, text);
     }
 
     private void LogRefusal(string from, ulong? peer, string reason)

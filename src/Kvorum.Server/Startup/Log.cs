@@ -45,8 +45,8 @@ internal static partial class Log
         "This node was restored as a cluster of one, but --initial-cluster lists other members. If they return, they "
         + "run as a separate cluster. To rejoin them, move the data directory away and use "
         + "--join URL in place of --initial-cluster. To make them stop "
-        + "when they return, add --ignore-running-cluster.")]
-    public static partial void RestoredAlone(this ILogger logger);
+        + "when they return, {Step}.")]
+    public static partial void RestoredAlone(this ILogger logger, string step);
 
     [LoggerMessage(2166, LogLevel.Warning,
         "Cannot record the restore in {Path}: {Problem} To restore the same or an older backup here, pass a "

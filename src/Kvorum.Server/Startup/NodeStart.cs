@@ -116,7 +116,8 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
         ForcedCluster.RecordFlag(options);
         if (ReplacementClaim.IsWithheld(metadata, options, memberCount))
         {
-            logger.RestoredAlone();
+            logger.RestoredAlone(
+                options.IsEmbedded ? "list only this node in --initial-cluster" : "add --ignore-running-cluster");
         }
     }
 

@@ -151,6 +151,40 @@ public sealed class DiagnosisTests
         static NodeReport Voteless(int number) => Leaderless(number) with { MayVote = false };
     }
 
+    [Theory]
+    [InlineData("foreign-directory")]
+    [InlineData("split-cluster")]
+    [InlineData("restore-waits")]
+    [InlineData(null)]
+    public void No_recovery_is_advised_while_a_majority_may_serve(string? conflict)
+    {
+        var node = conflict is null
+            ? Ward.Node(1)
+            : Leaderless(1) with { SelfCheck = new([new(Severity.Weak, conflict, "", "")], null, null) };
+
+        var findings = Diagnosis.Of(Ward.Checkup(node, Ward.Dead(2), Ward.Dead(3)));
+
+        Assert.DoesNotMatch("force|restore|Restart", findings.Single(one => one.Code == "no-quorum").ToDo);
+    }
+
+    [Fact]
+    public void A_node_on_another_disk_is_not_told_to_restart_with_it()
+    {
+        var other = Ward.Dead(2) with { Problem = $"{NodeReport.AnotherNode} at its client URL: n2" };
+        var finding = Assert.Single(Diagnosis.Of(Ward.Checkup(Ward.Node(1), other, Ward.Node(3))));
+        Assert.StartsWith("Check which data directory", finding.ToDo, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_restore_that_lacks_a_machine_is_told_a_way_without_it()
+    {
+        var checkup = Ward.Checkup(
+            Leaderless(1) with { MayVote = false }, Leaderless(2) with { MayVote = false },
+            Ward.Dead(3) with { Endpoint = null });
+        Assert.Matches(
+            "^Start n3.*--initial-cluster of only the machines that exist", Assert.Single(Diagnosis.Of(checkup)).ToDo);
+    }
+
     [Fact]
     public void A_crashed_survivor_is_not_asked_for_reads_or_a_backup()
     {

@@ -25,6 +25,21 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
+    public async Task A_peer_that_an_older_membership_lacks_is_not_told_that_it_was_removed()
+    {
+        var ports = TestNode.FreePorts(2);
+        await using var first = await TestNode.StartAsync(1, ports);
+        first.Unknown.Add(2);
+        first.Transport.SetPeers([Address(1, ports)]);
+
+        await using var second = await TestNode.StartAsync(2, ports);
+
+        var message = await second.Logs.WaitForAsync("code 6, NotAMember");
+        Assert.Contains("is not a member", message, StringComparison.Ordinal);
+        Assert.DoesNotContain("delete", message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_peer_that_is_removed_is_cut_off_at_once_and_told_why_when_it_dials()
     {
         var ports = TestNode.FreePorts(2);

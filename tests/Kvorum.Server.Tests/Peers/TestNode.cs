@@ -46,8 +46,11 @@ internal sealed class TestNode : IAsyncDisposable
     /// <summary>Judged as members beside the peers of the start; what a node's ledger knows.</summary>
     public HashSet<ulong> Known { get; } = [];
 
-    /// <summary>Judged as no members, whatever the list of peers says.</summary>
+    /// <summary>Judged as removed members, whatever the list of peers says.</summary>
     public HashSet<ulong> Disowned { get; } = [];
+
+    /// <summary>Judged as strangers, whatever the list of peers says.</summary>
+    public HashSet<ulong> Unknown { get; } = [];
 
     public ulong Node { get; }
 
@@ -116,7 +119,8 @@ internal sealed class TestNode : IAsyncDisposable
     }
 
     private string? JudgeByList(PeerHello hello) =>
-        (Peers.Any(peer => peer.Node == hello.Node) || Known.Contains(hello.Node)) && !Disowned.Contains(hello.Node)
+        Disowned.Contains(hello.Node) ? $"node id {hello.Node:x16} {PeerIncarnationStore.RemovedText}"
+        : (Peers.Any(peer => peer.Node == hello.Node) || Known.Contains(hello.Node)) && !Unknown.Contains(hello.Node)
             ? null
             : $"node id {hello.Node:x16} is not a member of this cluster";
 
