@@ -13,6 +13,10 @@ public static class Campaign
     /// <summary>Whether tests run at full size, instead of a sample.</summary>
     public static bool IsLong { get; } = Environment.GetEnvironmentVariable("KVORUM_LONG") == "1";
 
+    /// <summary>The run's seed, which chooses the samples.</summary>
+    public static int Seed { get; } =
+        int.Parse(Environment.GetEnvironmentVariable("KVORUM_PROCEDURE_SEED") ?? "0", provider: null);
+
     /// <summary>The number of seeds or rounds in this run.</summary>
     public static int Size(int sample, int full) => IsLong ? full : sample;
 

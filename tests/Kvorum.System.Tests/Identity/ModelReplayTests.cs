@@ -7,10 +7,13 @@ public sealed class ModelReplayTests(ITestOutputHelper output)
     private const string OldRelease = "0.5";
     private const int StepCount = 4;
 
-    /// <summary>Every third seed has machines of the old release, so it needs a run with that release.</summary>
+    /// <summary>
+    /// Of three consecutive seeds, one has a grown cluster, one a static cluster, and one machines of the old release.
+    /// The last needs a run with that release.
+    /// </summary>
     public static TheoryData<int> Seeds { get; } =
     [
-        .. Enumerable.Range(Campaign.Size(2, 1), Campaign.Size(2, 12))
+        .. Enumerable.Range(Campaign.Seed + 1, Campaign.Size(3, 12))
             .Where(seed => !HasOldMachines(seed) || ReleasedBuild.Live.Contains(OldRelease)),
     ];
 
