@@ -1,5 +1,6 @@
 using Kvorum.Server;
 using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Storage;
 
 namespace Kvorum.Commands.Archive;
 
@@ -70,6 +71,13 @@ internal sealed class ArchiveExport(RestoreTarget target, ReplayEngine scratch) 
     /// to the archive.
     /// </summary>
     public long IncreaseIn(long steps) => steps * (((HighestRevision - Revision + (steps / 2)) / steps) + 1);
+
+    /// <summary>Deletes the temporary files durably, because no later run would remove them from a node.</summary>
+    public void DeleteFiles()
+    {
+        scratch.Dispose();
+        FileDisk.SyncName(scratch.Folder);
+    }
 
     public void Dispose()
     {

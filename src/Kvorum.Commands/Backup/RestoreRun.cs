@@ -124,7 +124,7 @@ internal sealed class RestoreRun
             Cancel = stop,
         };
         var file = export?.FilePath ?? SnapshotArgument.Read(parsed, _file);
-        var result = Import(settings, file, import, export?.Target, progress);
+        var result = Import(settings, file, import, export, progress);
 
         // DataDir is never null after the settings have been read.
         var isOwned = DirectoryOwner.TakeOverContents(settings.DataDir!);
@@ -195,7 +195,7 @@ internal sealed class RestoreRun
     }
 
     private EtcdImportResult Import(
-        ServeSettings settings, string file, EtcdImportOptions import, RestoreTarget? held, BackupProgress progress)
+        ServeSettings settings, string file, EtcdImportOptions import, ArchiveExport? export, BackupProgress progress)
     {
         try
         {
@@ -203,7 +203,10 @@ internal sealed class RestoreRun
             {
                 // Clear the archive key. The user may have passed it without --archive, only to decrypt the archive
                 // that is being restored.
-                return EtcdImport.Run(settings.ToServerOptions() with { ArchiveKeyPath = null }, file, import, held);
+                var options = settings.ToServerOptions() with { ArchiveKeyPath = null };
+                var result = EtcdImport.Run(options, file, import, export?.Target);
+                export?.DeleteFiles();
+                return result;
             }
         }
         catch (OperationCanceledException)

@@ -32,6 +32,9 @@ internal sealed class RestoreTarget : IDisposable
     /// <summary>The directories that did not exist before the restore, innermost first.</summary>
     private readonly List<string> _created = [];
     private readonly FileStream? _marker;
+
+    /// <summary>Whether an earlier restore was killed here. Its marker then stays until a restore succeeds.</summary>
+    private readonly bool _wasInterrupted;
     private bool _isComplete;
 
     /// <param name="path">A full path.</param>
@@ -43,6 +46,7 @@ internal sealed class RestoreTarget : IDisposable
         _path = Path.TrimEndingDirectorySeparator(path);
         _source = Path.GetFullPath(source);
         RequireVacant(mayHoldOtherFiles);
+        _wasInterrupted = IsIncomplete(_path);
         _created.AddRange(Subdirectories.Select(At).Where(directory => !Path.Exists(directory)));
         for (var missing = _path; missing is not null && !Path.Exists(missing);)
         {
@@ -81,7 +85,7 @@ internal sealed class RestoreTarget : IDisposable
         {
             throw new IOException(
                 $"{UserInputText.Quote(path)} holds an incomplete restore or import. Wait for it to finish; if it was "
-                + "killed, run it again, which removes its files first.");
+                + "killed, run it again, which removes its files first. To give it up, empty the directory.");
         }
 
         var marker = Path.Combine(path, MarkerName);
@@ -121,7 +125,7 @@ internal sealed class RestoreTarget : IDisposable
                 RemoveOwnFiles();
             }
 
-            if (marker is not null)
+            if (marker is not null && !(isOurs && _wasInterrupted))
             {
                 ReleaseMarker(marker);
             }

@@ -182,6 +182,8 @@ public sealed class RestoreTests : IDisposable
         // What a kill at a later step leaves in addition.
         File.Move(_directory.At("n1/identity"), $"{Volume}/identity");
         Directory.Move(_directory.At("n1/snap"), $"{Volume}/snap");
+        Assert.Throws<IOException>(() => RestoreTarget.RefuseIncomplete(Volume));
+        Assert.ThrowsAny<IOException>(() => EtcdImport.Run(Options(Volume), _directory.At("mistyped.db")));
 
         var refusal = await Assert.ThrowsAsync<IOException>(
             () => KvorumServer.StartAsync(Options(Volume), NullLoggerFactory.Instance, default));
