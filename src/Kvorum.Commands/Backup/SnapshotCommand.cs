@@ -77,10 +77,12 @@ internal static class SnapshotCommand
 
         try
         {
-            if (OperatingSystem.IsLinux())
+            using var output = OperatingSystem.IsLinux()
+                ? new FileStream(new SafeFileHandle(1, ownsHandle: false), FileAccess.Write, bufferSize: 0)
+                : null;
+            if (output is { CanSeek: true }) // The shell has opened a file.
             {
-                using var output = new SafeFileHandle(1, ownsHandle: false); // The shell may have opened a file.
-                FileDisk.Sync(output, "stdout");
+                FileDisk.Sync(output.SafeFileHandle, "stdout");
             }
         }
         catch (IOException e)

@@ -2,7 +2,7 @@ using Kvorum.Storage;
 
 namespace Kvorum.Commands;
 
-/// <summary>Creates files with exact permissions.</summary>
+/// <summary>Creates small files that survive a power cut.</summary>
 internal static class NewFile
 {
     public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -12,17 +12,18 @@ internal static class NewFile
     /// Creates or replaces the file atomically and durably. The file gets the given mode regardless of the umask. A
     /// symbolic link at the path is not followed.
     /// </summary>
-    public static void Write(string path, string text, UnixFileMode mode)
+    /// <param name="mode">Null leaves the permissions to the umask.</param>
+    public static void Write(string path, string text, UnixFileMode? mode = null)
     {
         var temporary = $"{path}.new";
         File.Delete(temporary);
-        using (var file = mode == Private || !OperatingSystem.IsWindows()
+        using (var file = mode == Private || (mode is not null && !OperatingSystem.IsWindows())
             ? OwnerOnly.Open(temporary, FileMode.CreateNew, FileAccess.Write, FileShare.Read)
             : new FileStream(temporary, FileMode.CreateNew, FileAccess.Write))
         {
-            if (!OperatingSystem.IsWindows())
+            if (mode is { } exact && !OperatingSystem.IsWindows())
             {
-                File.SetUnixFileMode(file.SafeFileHandle, mode);
+                File.SetUnixFileMode(file.SafeFileHandle, exact);
             }
 
             file.Write(System.Text.Encoding.UTF8.GetBytes(text));

@@ -116,6 +116,6 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
         json.WithOptional("secure", IsSecure ? true : null);
 
         // The file must be durable before a node stores the token, because that node refuses any other.
-        NewFile.Write(path, OutputFormat.Document(json), NewFile.Public);
+        NewFile.Write(path, OutputFormat.Document(json));
     }
 }

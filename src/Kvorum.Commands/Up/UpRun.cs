@@ -3,7 +3,6 @@ using System.Runtime.InteropServices;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
 using Kvorum.Server.Doctor;
-using Kvorum.Storage;
 
 namespace Kvorum.Commands.Up;
 
@@ -130,10 +129,7 @@ internal static class UpRun
             // Check the ports first, so that a failed start leaves no directory behind.
             RequireFreePorts(Enumerable.Range(0, cluster.Nodes).Select(i => cluster.Port + (10 * i)), dataDir);
             Directory.CreateDirectory(dataDir);
-            using var ignore = File.OpenHandle(
-                Path.Combine(dataDir, ".gitignore"), FileMode.Create, FileAccess.Write, FileShare.ReadWrite);
-            RandomAccess.Write(ignore, "*\n"u8, 0);
-            FileDisk.Sync(ignore, ".gitignore");
+            NewFile.Write(Path.Combine(dataDir, ".gitignore"), "*\n");
         }
     }
 
