@@ -60,9 +60,16 @@ internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
             LogLevel logLevel, EventId eventId, TState state, Exception? exception,
             Func<TState, Exception?, string> formatter)
         {
-            // Do not log the SocketException for a client that has stopped answering TCP keep-alive probes. That is
-            // routine, and not worth a stack trace.
-            var hasVanished = logLevel is LogLevel.Warning && exception is SocketException;
+            // Do not log the SocketException for a client that has stopped answering TCP keep-alive probes, or for a
+            // peer that has disconnected before its response. That is routine, and not worth a stack trace.
+            var hasVanished = (logLevel is LogLevel.Warning && exception is SocketException)
+                || exception is IOException
+                {
+                    InnerException: SocketException
+                    {
+                        SocketErrorCode: SocketError.Shutdown or SocketError.ConnectionReset,
+                    },
+                };
             if (!refusals.TryTake(eventId, state, exception) && logLevel >= LogLevel.Warning
                 && inner.IsEnabled(logLevel)
                 && !(category == KestrelCategory && (hasVanished || eventId.Id == Http2IsNotEnabled)))
