@@ -133,6 +133,26 @@ public sealed class SalvageTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_record_that_spans_two_blocks_of_the_manifest_is_kept_or_dropped_whole()
+    {
+        const int BlockBytes = 32 * 1024;
+        UseEngine("rocksdb");
+        await _node.StartAsync(_options with { SnapshotEntries = 1 }, waits: false);
+        await Wait.UntilAsync("a long manifest", 4 * Wait.Usual, async () =>
+        {
+            await _node.Client.PutAsync(new string('z', 1_000), "", cancel: Cancel);
+            return new FileInfo(Manifest).Length > BlockBytes;
+        });
+        await _node.StopAsync();
+        var bytes = await File.ReadAllBytesAsync(Manifest, Cancel);
+        Assert.Equal(bytes.Length, RocksManifest.IntactBytesOf(new MemoryStream(bytes)));
+
+        var isContinued = bytes[BlockBytes + 6] != 1; // The type of the second block's first fragment.
+        bytes.AsSpan(BlockBytes).Clear();
+        Assert.InRange(RocksManifest.IntactBytesOf(new MemoryStream(bytes)), 1, BlockBytes - (isContinued ? 7 : 0));
+    }
+
+    [Fact]
     public async Task Without_any_intact_state_nothing_is_saved()
     {
         await WriteAsync("memory", hasSnapshot: true);
