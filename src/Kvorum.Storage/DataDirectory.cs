@@ -37,7 +37,7 @@ public sealed class DataDirectory : IDisposable
 
     private const string Remedy = "Restore the file or, if other members have the data, move the directory away and "
         + "start the node with --join URL in place of --initial-cluster. Without them, try 'kvorum snapshot "
-        + "salvage' before a backup.";
+        + "salvage' before restoring a backup.";
 
     private readonly IDisk _disk;
     private readonly IDisposable _lock;

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Members;
+using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Doctor;
 
@@ -83,8 +84,7 @@ internal static class CheckCommand
         {
             true => "Consistent.",
             false when result.AreNodesEqual => "The nodes are consistent. Mirrors differed and were repaired.",
-            false => "NOT CONSISTENT. Keep the differing node's directory for a bug report, and restart the node with "
-                + "an empty one and --join URL in place of --initial-cluster.",
+            false => $"NOT CONSISTENT. {ReplicaFindings.Remedy}",
             null => "Inconclusive: no difference was found, but not all nodes were compared.",
         });
     }

@@ -114,7 +114,7 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
 
             if (_clock.Elapsed > CommonIndexMax || _clock.Elapsed > timeout)
             {
-                return null;
+                return StateHashes.EarlierDifference(reports);
             }
 
             await Task.Delay(Pause, cancel).ConfigureAwait(false);

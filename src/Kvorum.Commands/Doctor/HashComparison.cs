@@ -1,3 +1,5 @@
+using Kvorum.Server.Doctor;
+
 namespace Kvorum.Commands.Doctor;
 
 /// <summary>The hashes of several nodes at the same log index or revision, which must be equal.</summary>
@@ -42,6 +44,25 @@ internal sealed class StateHashes(IReadOnlyList<string> nodes)
     }
 
     /// <summary>
+    /// Compares the earlier hashes that the nodes remember. Equal ones say nothing about the present state.
+    /// </summary>
+    /// <returns>Null unless they differ.</returns>
+    public static HashComparison? EarlierDifference(IReadOnlyList<NodeReport> reports)
+    {
+        var hashes = new StateHashes([.. reports.Select(report => report.Name)]);
+        foreach (var report in reports)
+        {
+            foreach (var (index, hash) in report.StateHashes?.ToArray() ?? [])
+            {
+                hashes.Add(report.Name, index, hash);
+            }
+        }
+
+        return hashes._reported.Select(at => ComparisonAt(at.Key, at.Value)).Where(one => !one.IsEqual)
+            .MaxBy(one => one.Hashes.Count);
+    }
+
+    /// <summary>
     /// Returns the hashes at the first log index where they differ. If they never differ, returns the hashes at the
     /// newest index that all nodes have reported, or null if there is no such index.
     /// </summary>
@@ -50,7 +71,7 @@ internal sealed class StateHashes(IReadOnlyList<string> nodes)
         HashComparison? common = null;
         foreach (var (index, hashes) in _reported)
         {
-            var comparison = new HashComparison(index, [.. hashes.Select(one => (one.Key, one.Value))]);
+            var comparison = ComparisonAt(index, hashes);
             if (!comparison.IsEqual)
             {
                 return comparison;
@@ -61,4 +82,7 @@ internal sealed class StateHashes(IReadOnlyList<string> nodes)
 
         return common;
     }
+
+    private static HashComparison ComparisonAt(long index, SortedDictionary<string, string> hashes) =>
+        new(index, [.. hashes.Select(one => (one.Key, one.Value))]);
 }

@@ -62,7 +62,7 @@ internal static class EtcdFlagTable
             "Compaction paces itself."),
         new(Ignored, "experimental-initial-corrupt-check [experimental-]corrupt-check-time= "
             + "experimental-compact-hash-check-enabled [experimental-]compact-hash-check-time=",
-            "Checksums are always verified; 'kvorum doctor' compares replicas."),
+            "Checksums are always verified, and members compare their state hashes once a minute."),
         new(Ignored, "experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist",
             "Lease checkpoints are always on."),
         new(Ignored, "feature-gates=", "No gate has an effect, so any name is accepted."),

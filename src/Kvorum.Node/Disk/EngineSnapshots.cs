@@ -69,7 +69,7 @@ internal static class EngineSnapshots
                 + $"current engine ends at entry {machine.Applied}. Start it with the same --engine as before; "
                 + "'kvorum engine convert' switches engines. If the engine directory is lost, move the whole data "
                 + "directory away and use --join URL in place of --initial-cluster: the node recovers from its peers. "
-                + "Without peers, try 'kvorum snapshot salvage' before a backup.");
+                + "Without peers, try 'kvorum snapshot salvage' before restoring a backup.");
         }
     }
 

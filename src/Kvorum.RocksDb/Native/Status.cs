@@ -6,7 +6,7 @@ namespace Kvorum.RocksDb;
 /// <summary>Converts RocksDB's error strings to exceptions.</summary>
 internal static unsafe class Status
 {
-    private const string WithoutPeers = "Without peers, try 'kvorum snapshot salvage' before a backup.";
+    private const string WithoutPeers = "Without peers, try 'kvorum snapshot salvage' before restoring a backup.";
 
     /// <param name="path">The database's directory, which RocksDB's messages sometimes omit.</param>
     /// <exception cref="EngineCorruptException">Stored bytes are damaged; the message names the file.</exception>
@@ -41,8 +41,8 @@ internal static unsafe class Status
                     ? $"RocksDB ran out of disk space in '{path}': {text}. Free some space and restart the node; it "
                         + "recovers from its log without data loss."
                 : text.Contains("No such file", StringComparison.Ordinal)
-                    ? $"RocksDB is missing a file in '{path}': {text}. Restore it, or move the node's data directory "
-                        + "away and restart the node with --join URL in place of --initial-cluster "
-                        + $"to recover from its peers. {WithoutPeers}"
+                    ? $"RocksDB is missing a file in '{path}': {text}. Put it back or, if a majority works without "
+                        + "this node, move its data directory away and restart it with --join URL in place of "
+                        + $"--initial-cluster to recover from its peers. {WithoutPeers}"
                 : $"RocksDB in '{path}': {text}");
 }

@@ -114,7 +114,8 @@ internal sealed record MemberMetadata(
             throw new IOException(
                 $"{Path.Combine(dataPath, FileName)}: cannot read the node's identity ({error.Message}). Restore the "
                 + "file or, if other members have the data, move the directory away and start the node with --join URL "
-                + "in place of --initial-cluster. Without them, try 'kvorum snapshot salvage' before a backup.",
+                + "in place of --initial-cluster. Without them, try 'kvorum snapshot salvage' before restoring a "
+                + "backup.",
                 error);
         }
     }

@@ -71,6 +71,9 @@ internal static class QuorumFindings
 
     private static bool CanVote(NodeCheckup node) => node.Now is { MayVote: true, State: not "Stopped" };
 
+    private static bool IsDisplaced(NodeCheckup node) =>
+        node.Now.Problem?.StartsWith(NodeReport.AnotherNode, StringComparison.Ordinal) == true;
+
     private static Finding NoQuorum(Checkup checkup, NodeCheckup[] missing, int voters, int quorum)
     {
         var list = missing.Select(node => node.HasResponded
@@ -108,6 +111,9 @@ internal static class QuorumFindings
                 ? $"Other nodes may still be serving. Resolve this first, and run this again: {conflict.What}"
             : leader is not null
                 ? $"The leader still reports a quorum. Run this again with only {Where(leader)} in --endpoints."
+            : checkup.Nodes.FirstOrDefault(IsDisplaced) is { } displaced
+                ? $"Run this again with only the address of {Where(displaced)} in --endpoints: it may serve a later "
+                    + "cluster. If that cluster is unrelated, see 'Loss of quorum' in docs/guide/backup.md."
             : null;
     }
 
@@ -175,7 +181,7 @@ internal static class QuorumFindings
             : !isLed ? "The others form a majority"
             : spare <= 0 ? "The cluster is available but cannot tolerate another voter failure"
             : $"The cluster is available, and {spare} more may fail";
-        var restart = node.Now.Problem?.StartsWith(NodeReport.AnotherNode, StringComparison.Ordinal) == true
+        var restart = IsDisplaced(node)
             ? "Check which data directory the node at its address uses: it may be one of an earlier cluster."
             : "Restart it with the same data directory; if it refuses, do what its log says.";
         return new Finding(

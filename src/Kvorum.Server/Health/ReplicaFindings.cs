@@ -3,9 +3,10 @@ namespace Kvorum.Server.Doctor;
 /// <summary>Finds replicas with different state hashes at the same log index, which lag cannot explain.</summary>
 internal static class ReplicaFindings
 {
-    public const string Advice =
-        "Run 'kvorum check consistency'. If no majority of the voters agrees, save a backup from each node and keep "
-        + $"all directories. Otherwise stop the node that differs, {Replace}";
+    public const string Advice = $"Run 'kvorum check consistency'. {Remedy}";
+
+    public const string Remedy = "If no majority of the voters agrees, keep the data directories of all nodes. "
+        + $"Otherwise stop the node that differs, {Replace}";
 
     private const string Replace = "keep its directory for a bug report, and restart it with an empty one and "
         + "--join URL in place of --initial-cluster.";

@@ -162,7 +162,7 @@ internal static class WalDirectory
         $"{UserInputText.Quote(options.WalPath ?? "")} does not hold this node's log. Is the volume mounted? If the "
         + $"log is lost, move {UserInputText.Quote(options.DataPath)} away and use "
         + "--join URL in place of --initial-cluster, so that the node recovers "
-        + "from its peers. Without peers, try 'kvorum snapshot salvage' before a backup.");
+        + "from its peers. Without peers, try 'kvorum snapshot salvage' before restoring a backup.");
 
     private static IOException Refusal(string reason) => new($"--wal-dir: {reason}");
 }

@@ -173,6 +173,9 @@ public sealed class DiagnosisTests
         var other = Ward.Dead(2) with { Problem = $"{NodeReport.AnotherNode} at its client URL: n2" };
         var finding = Assert.Single(Diagnosis.Of(Ward.Checkup(Ward.Node(1), other, Ward.Node(3))));
         Assert.StartsWith("Check which data directory", finding.ToDo, StringComparison.Ordinal);
+
+        var fromOldDisk = Assert.Single(Diagnosis.Of(Ward.Checkup(Leaderless(1), other, Ward.Dead(3))));
+        Assert.DoesNotMatch("force|restore|Restart", fromOldDisk.ToDo);
     }
 
     [Fact]

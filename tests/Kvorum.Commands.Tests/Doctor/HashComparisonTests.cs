@@ -25,6 +25,16 @@ public sealed class HashComparisonTests
         Assert.False(hashes.Compare()?.IsEqual);
     }
 
+    [Theory]
+    [InlineData("a", null)]
+    [InlineData("b", "n3 differs from n1, n2")]
+    public void Remembered_hashes_count_only_if_they_differ(string third, string? expected)
+    {
+        var reports = ((string[])["a", "a", third]).Select(
+            (hash, i) => Ward.Node(i + 1) with { StateHashes = new Dictionary<ulong, string> { [16] = hash } });
+        Assert.Equal(expected, StateHashes.EarlierDifference([.. reports])?.Difference());
+    }
+
     [Fact]
     public void The_majority_is_taken_for_right_where_there_is_one()
     {
