@@ -106,11 +106,8 @@ internal static class QuorumFindings
     {
         var conflict = checkup.Responding.SelectMany(node => node.Now.SelfCheck?.Problems ?? [])
             .FirstOrDefault(problem => problem.Code is Finding.ForeignDirectory or "split-cluster" or "restore-waits");
-        var leader = checkup.Responding.FirstOrDefault(node => node.Now is { IsLeader: true, HasQuorum: true });
         return conflict is not null
                 ? $"Other nodes may still be serving. Resolve this first, and run this again: {conflict.What}"
-            : leader is not null
-                ? $"The leader still reports a quorum. Run this again with only {Where(leader)} in --endpoints."
             : checkup.Nodes.FirstOrDefault(IsDisplaced) is { } displaced
                 ? $"Run this again with only the address of {Where(displaced)} in --endpoints: it may serve a later "
                     + "cluster. If that cluster is unrelated, see 'Loss of quorum' in docs/guide/backup.md."

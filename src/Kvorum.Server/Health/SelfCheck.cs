@@ -64,8 +64,9 @@ internal sealed partial class SelfCheck(
         var lasting = window.Length < _windowSamples
             ? []
             : new LastingProblems([.. window, now], context.Members.NameOf, own.ElectionTimeoutMs).Find();
-        var problems = Diagnosis.OfOneNode(own).Concat(lasting).Concat(sources.Splits()).Concat(Limits(own.Name))
-            .Concat(Replicas.Findings)
+        var conflicts = sources.Splits().Concat(Replicas.Findings)
+            .Select(finding => finding with { ToDo = OptionNames.For(context.Options, finding.ToDo) });
+        var problems = Diagnosis.OfOneNode(own).Concat(lasting).Concat(conflicts).Concat(Limits(own.Name))
             .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
         return _forecasts with
         {

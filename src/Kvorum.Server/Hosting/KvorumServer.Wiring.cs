@@ -168,7 +168,7 @@ public sealed partial class KvorumServer
             Mirror = mirror?.Publisher,
             Backup = () => backups?.Status(),
             Archive = () => archiver?.Status(),
-            Splits = () => [.. identity.Findings.Select(one => one with { ToDo = OptionNames.For(options, one.ToDo) })],
+            Splits = () => identity.Findings,
             Marks = () => host.Node.Marks,
             Hashes = () => host.Node.Hashes.ToArray(),
         };

@@ -85,7 +85,7 @@ internal sealed class RestoreTarget : IDisposable
         {
             throw new IOException(
                 $"{UserInputText.Quote(path)} holds an incomplete restore or import. Wait for it to finish; if it was "
-                + "killed, run it again, which removes its files first. To give it up, empty the directory.");
+                + "killed, run it again, which removes its files first. To give it up, move them away.");
         }
 
         var marker = Path.Combine(path, MarkerName);

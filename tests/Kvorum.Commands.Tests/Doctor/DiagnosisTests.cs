@@ -155,12 +155,9 @@ public sealed class DiagnosisTests
     [InlineData("foreign-directory")]
     [InlineData("split-cluster")]
     [InlineData("restore-waits")]
-    [InlineData(null)]
-    public void No_recovery_is_advised_while_a_majority_may_serve(string? conflict)
+    public void No_recovery_is_advised_while_a_majority_may_serve(string conflict)
     {
-        var node = conflict is null
-            ? Ward.Node(1)
-            : Leaderless(1) with { SelfCheck = new([new(Severity.Weak, conflict, "", "")], null, null) };
+        var node = Leaderless(1) with { SelfCheck = new([new(Severity.Weak, conflict, "", "")], null, null) };
 
         var findings = Diagnosis.Of(Ward.Checkup(node, Ward.Dead(2), Ward.Dead(3)));
 
