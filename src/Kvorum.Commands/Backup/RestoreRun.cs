@@ -124,10 +124,9 @@ internal sealed class RestoreRun
             Cancel = stop,
         };
         var file = export?.FilePath ?? SnapshotArgument.Read(parsed, _file);
-        var result = Import(settings, file, import, export, progress);
+        var (result, isOwned) = Import(settings, file, import, export, progress);
 
         // DataDir is never null after the settings have been read.
-        var isOwned = DirectoryOwner.TakeOverContents(settings.DataDir!);
         Print(parsed.GetRequiredValue(_output), settings.DataDir!, result, export);
         if (!isOwned)
         {
@@ -194,7 +193,7 @@ internal sealed class RestoreRun
         return export;
     }
 
-    private EtcdImportResult Import(
+    private (EtcdImportResult Result, bool IsOwned) Import(
         ServeSettings settings, string file, EtcdImportOptions import, ArchiveExport? export, BackupProgress progress)
     {
         try
@@ -205,8 +204,9 @@ internal sealed class RestoreRun
                 // that is being restored.
                 var options = settings.ToServerOptions() with { ArchiveKeyPath = null };
                 var result = EtcdImport.Run(options, file, import, export?.Target);
+                var isOwned = DirectoryOwner.TakeOverContents(options.DataPath);
                 export?.DeleteFiles();
-                return result;
+                return (result, isOwned);
             }
         }
         catch (OperationCanceledException)

@@ -120,8 +120,11 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         KvorumNode Restore(string name, PointInTime moment, string? keyPath)
         {
             using var archive = ArchiveSource.Open(_directory.At("archive"), keyPath, timeline: null);
-            using var export = ArchiveExport.Create(archive, moment, Options(name, engine), default);
-            EtcdImport.Run(Options(name, engine), export.FilePath);
+            using (var export = ArchiveExport.Create(archive, moment, Options(name, engine), default))
+            {
+                EtcdImport.Run(Options(name, engine), export.FilePath, new(), export.Target);
+            }
+
             return Open(name, engine);
         }
     }
