@@ -22,11 +22,12 @@ public sealed class ReplicaComparisonTests
         }
 
         await cluster.SettledAsync();
-        var load = Load.Start(cluster, writers: 2);
+        NodeReport[] reports = [];
         foreach (var node in cluster.Nodes)
         {
+            var load = Load.Start(cluster, writers: 2);
             await node.StopAsync();
-            await CompareDuringAsync(cluster, load.MoreAsync(150));
+            await CompareDuringAsync(cluster, cluster.OutrunAsync(() => load.MoreAsync(20)));
             using var client = new KvorumClient((await cluster.LeaderAsync()).ClientUrl);
             await client.CompactAsync(await client.PutAsync("compacted", node.Name));
             node.CommandLine = null;
@@ -34,13 +35,16 @@ public sealed class ReplicaComparisonTests
             await CompareDuringAsync(cluster, Wait.UntilAsync("a transfer", 3 * Wait.Usual, async () =>
                 (await node.SendAsync(HttpMethod.Get, "/readyz")).Status == 200));
             Assert.Matches(@"snapshots_installed_total [1-9]", (await node.SendAsync(HttpMethod.Get, "/metrics")).Body);
+            await CompareDuringAsync(cluster, load.MoreAsync(40));
+            await load.StopAsync();
+            await Wait.UntilAsync("a comparison of all three", Wait.Usual, async () =>
+            {
+                reports = await CompareDuringAsync(cluster, Task.CompletedTask);
+                return reports.CountBy(one => one.StateHashIndex).Any(at => at.Value == 3);
+            });
         }
 
-        await CompareDuringAsync(cluster, load.MoreAsync(40));
-        await load.StopAsync();
-        await cluster.ConvergeAsync();
-        var reports = await CompareDuringAsync(cluster, Task.CompletedTask);
-        Assert.Contains(reports.SelectMany(one => one.StateHashes?.Keys ?? []).CountBy(at => at), at => at.Value == 3);
+        Assert.Contains(reports.SelectMany(one => one.StateHashes?.Keys ?? []).CountBy(at => at), at => at.Value > 1);
     }
 
     [Fact]
@@ -104,5 +108,6 @@ public sealed class ReplicaComparisonTests
 
             await work;
             return reports;
-        });
+        },
+        TimeSpan.FromMilliseconds(50));
 }

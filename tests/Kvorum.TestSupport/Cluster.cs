@@ -149,6 +149,20 @@ public sealed class Cluster : IDisposable
         return null;
     });
 
+    /// <summary>Writes until a stopped node can catch up only from a snapshot.</summary>
+    public async Task OutrunAsync(Func<Task> write)
+    {
+        ulong? end = null;
+        await write();
+        await Wait.UntilAsync("logs that begin after the stopped node's", 4 * Wait.Usual, async () =>
+        {
+            await write();
+            var states = await Task.WhenAll(Running.Select(node => node.StateAsync()));
+            end ??= states.Max(state => state?.LastLogIndex);
+            return states.All(state => state?.LogStartIndex > end);
+        });
+    }
+
     public async Task<ClusterNode> FollowerAsync()
     {
         var leader = await LeaderAsync();

@@ -53,8 +53,13 @@ internal static class CommandCuts
         var folder = await rack.OnNewDiskAsync("backups");
         await CutBackupJobAsync(
             rack, [$"--backup-dir={folder}", "--backup-interval=1s", "--backup-keep=1"],
-            () => Task.FromResult(rack.N1.Log.Split("Saved and verified the backup").Length > 2));
-        await VerifyBackupAsync(rack, Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal).Last());
+            () => Task.FromResult(Reported() >= 2),
+            () => Reported() == 0 ? Task.CompletedTask : RunAsync(Program("snapshot", "inspect", Newest())));
+        await VerifyBackupAsync(rack, Newest());
+
+        int Reported() => rack.N1.Log.AsSpan().Count("Saved and verified the backup");
+
+        string Newest() => Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal).Last();
     }
 
     /// <summary>The restore needs a full backup and the log after it.</summary>
@@ -63,7 +68,13 @@ internal static class CommandCuts
         await rack.FillAsync(1);
         var folder = await rack.OnNewDiskAsync("archive");
         var rounds = 0;
-        await CutBackupJobAsync(rack, [$"--archive={folder}"], async () =>
+        var reported = 0L;
+        await CutBackupJobAsync(rack, [$"--archive={folder}"], IsDoneAsync, () => reported == 0
+            ? Task.CompletedTask
+            : RunAsync(Program("snapshot", "restore", folder, $"--at={reported}", $"--data-dir={rack.Safe("early")}")));
+        await VerifyBackupAsync(rack, folder);
+
+        async Task<bool> IsDoneAsync()
         {
             await rack.N1.SendAsync(HttpMethod.Get, "/readyz/linearizable_read"); // Awaits a current status.
             var (_, body) = await rack.N1.SendAsync(HttpMethod.Get, "/");
@@ -74,9 +85,23 @@ internal static class CommandCuts
             }
 
             rounds++;
+            reported = status.Revision;
             await rack.WriteAsync(rack.N1, rounds < 3 ? 2 : 0);
             return rounds >= 3;
-        });
+        }
+    }
+
+    public static async Task RequestFullBackupAsync(Rack rack)
+    {
+        var folder = await rack.OnNewDiskAsync("archive");
+        await rack.FillAsync(1, $"--archive={folder}");
+        var request = Program("backup", "full", folder);
+        if (!await rack.CutCommandAsync(request))
+        {
+            await rack.VerifyAsync();
+            await RunAsync(request);
+        }
+
         await VerifyBackupAsync(rack, folder);
     }
 
@@ -149,14 +174,17 @@ internal static class CommandCuts
     private static string[] Save(Rack rack, string file) =>
         Program("snapshot", "save", file, $"--endpoints={rack.N1.ClientUrl}");
 
-    /// <summary>Restarts the node with backups, until it reports one before or after the cut.</summary>
-    private static async Task CutBackupJobAsync(Rack rack, string[] flags, Func<Task<bool>> isReported)
+    /// <summary>Restarts the node with backups, and runs it until they are done, before or after the cut.</summary>
+    /// <param name="checkReported">Checks what it had reported before an early cut.</param>
+    private static async Task CutBackupJobAsync(
+        Rack rack, string[] flags, Func<Task<bool>> isDone, Func<Task> checkReported)
     {
         var node = rack.N1;
         await node.StopAsync();
         node.CommandLine = Program([.. node.Arguments, .. flags]);
         if (!await rack.CutNodeAsync(node, ReportedAsync))
         {
+            await checkReported();
             await rack.VerifyAsync();
             await ReportedAsync();
             await node.StopAsync();
@@ -165,7 +193,7 @@ internal static class CommandCuts
         Task ReportedAsync() => Wait.UntilAsync("a backup", 4 * Wait.Usual, () =>
         {
             Assert.True(node.IsRunning);
-            return isReported();
+            return isDone();
         });
     }
 

@@ -29,6 +29,7 @@ internal static class NodeCuts
     public static async Task JoinAsync(Rack rack)
     {
         await rack.FillAsync(1);
+        await rack.Cluster.OutrunAsync(() => rack.WriteAsync(rack.N1, 10));
         var node = rack.Cluster.Add();
         Replace(node, node.DataDir, await rack.OnNewDiskAsync("data"));
         await rack.CutNodeAsync(node, () => rack.WriteAsync(node, 5));
@@ -54,7 +55,7 @@ internal static class NodeCuts
         await rack.Cluster.SettledAsync();
         var late = await rack.Cluster.FollowerAsync();
         late.Kill();
-        await rack.WriteAsync(rack.Cluster.Running.First(), 100);
+        await rack.Cluster.OutrunAsync(() => rack.WriteAsync(rack.Cluster.Running.First(), 10));
         await rack.CutNodeAsync(late, () => rack.WriteAsync(late, 1));
         await rack.VerifyAsync();
     }
@@ -95,7 +96,7 @@ internal static class NodeCuts
         up.Environment["KVORUM_WAL_SEGMENT_BYTES"] = "1MiB";
         up.CommandLine = Program(
             "up", "--nodes=1", "--secure", $"--port={port}", $"--data-dir={up.DataDir}", $"--engine={rack.Engine}");
-        var wasUp = await rack.CutNodeAsync(up, ReadyAsync);
+        var wasUp = await rack.CutNodeAsync(up, ReadyAsync); // Its acknowledged writes enable authentication.
 
         up.Start();
         await ReadyAsync();

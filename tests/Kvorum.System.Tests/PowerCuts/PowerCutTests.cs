@@ -31,6 +31,7 @@ public sealed class PowerCutTests(ITestOutputHelper output)
         ["salvage"] = CommandCuts.SalvageAsync,
         ["scheduled backup"] = CommandCuts.ScheduleAsync,
         ["archive"] = CommandCuts.ArchiveAsync,
+        ["backup full"] = CommandCuts.RequestFullBackupAsync,
         ["restore of a file"] = rack => CommandCuts.RestoreAsync(rack, ["snapshot", "restore"]),
         ["restore of an archive"] = rack => CommandCuts.RestoreAsync(rack, ["snapshot", "restore"], isArchive: true),
         ["import"] = rack => CommandCuts.RestoreAsync(rack, ["import"]),
