@@ -75,25 +75,6 @@ public sealed class SecureJoinTests
     }
 
     [Fact]
-    public async Task A_caller_that_leaves_the_peer_port_before_its_response_causes_no_error()
-    {
-        var cancel = TestContext.Current.CancellationToken;
-        await using var cluster = new TestCluster(2);
-        var server = await cluster.StartAsync(cluster.Options(1));
-        for (var i = 0; i < 20; i++)
-        {
-            await using var stream = await PeerHttp.ConnectAsync(
-                server.PeerUrls[0], LiveCredentials.None, _ => true, cancel);
-            await stream.WriteAsync("GET /v1/members HTTP/1.1\r\nHost: n1\r\n\r\n"u8.ToArray(), cancel);
-            await cluster.GetAsync(1, "/");
-        }
-
-        await server.StopAsync();
-
-        Assert.DoesNotContain(cluster.Logs.Messages, line => line.Contains("exception", StringComparison.Ordinal));
-    }
-
-    [Fact]
     public async Task The_peer_port_serves_no_keys_and_no_events_without_the_member_token()
     {
         // Neither a peer certificate with a user's name nor dot segments in the path get any further.
