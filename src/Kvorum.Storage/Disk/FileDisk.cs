@@ -9,7 +9,7 @@ public sealed class FileDisk : IDisk
 
     /// <summary>
     /// Makes an open file's content and attributes durable, unless it supports no sync, as a pipe does not. Unlike
-    /// <see cref="FileStream.Flush(bool)"/>, it reports a failure. Flush a buffered stream first.
+    /// <c>FileStream.Flush(true)</c>, it reports a failure. Flush a buffered stream first.
     /// </summary>
     /// <param name="path">Names the file in an error.</param>
     /// <exception cref="IOException">The sync failed, and must not be retried.</exception>
