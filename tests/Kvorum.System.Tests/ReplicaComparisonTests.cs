@@ -13,7 +13,7 @@ public sealed class ReplicaComparisonTests
     public async Task It_is_quiet_through_lag_compactions_transfers_mixed_engines_and_an_upgrade()
     {
         var released = await ReleasedBuild.ProgramAsync(ReleasedBuild.Live[^1]);
-        using var cluster = new Cluster(3, null, ["--snapshot-count=50", "--trailing-entries=5"]);
+        using var cluster = new Cluster(3, null, ["--snapshot-count=20", "--trailing-entries=5"]);
         foreach (var node in cluster.Nodes)
         {
             node.Environment["KVORUM_ENGINE"] = node.Name == "n1" ? "memory" : "rocksdb";
@@ -25,9 +25,9 @@ public sealed class ReplicaComparisonTests
         NodeReport[] reports = [];
         foreach (var node in cluster.Nodes)
         {
-            var load = Load.Start(cluster, writers: 2);
+            var load = Load.Start(cluster, writers: 4, valueBytes: 2048); // The log must outgrow the snapshots.
             await node.StopAsync();
-            await CompareDuringAsync(cluster, cluster.OutrunAsync(() => load.MoreAsync(20)));
+            await CompareDuringAsync(cluster, cluster.OutrunAsync(() => load.MoreAsync(5)));
             using var client = new KvorumClient((await cluster.LeaderAsync()).ClientUrl);
             await client.CompactAsync(await client.PutAsync("compacted", node.Name));
             node.CommandLine = null;
