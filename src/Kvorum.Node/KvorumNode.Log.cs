@@ -9,8 +9,6 @@ public sealed partial class KvorumNode
     /// <summary>Samples that record at what time this node applied which log index.</summary>
     public LogMarks Marks { get; } = new();
 
-    internal RecentHashes Hashes { get; } = new();
-
     /// <summary>
     /// Reads log entries from disk on the caller's thread, and passes each encoded entry to <paramref name="sink"/>.
     /// The caller may request only entries that are applied, and whose term is at most the last term in which this node

@@ -235,7 +235,6 @@ public sealed partial class KvorumNode
         AppliedFile = appliedFile,
         Memory = _options.Memory,
         Marks = Marks,
-        Hashes = Hashes,
         IsStateCaptured = () => _running?.Log.Snapshots.HoldsState == true,
         Observer = _options.Observer,
     };

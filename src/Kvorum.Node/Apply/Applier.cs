@@ -93,8 +93,6 @@ internal sealed class Applier
 
     public required LogMarks Marks { get; init; }
 
-    public required RecentHashes Hashes { get; init; }
-
     public EarlyRenewals Renewals { get; } = new();
 
     /// <summary>Whether a snapshot is being written, during which the engine cannot free compacted rows.</summary>
@@ -364,7 +362,7 @@ internal sealed class Applier
         for (var i = 0; i < span.Length; i++)
         {
             _results[i] = _machine.Apply(span[i]);
-            Hashes.OnApplied(span[i].Index.Value, _machine.StateHash);
+            Marks.Hashes.OnApplied(span[i].Index.Value, _machine.StateHash);
             Renewals.OnApplied(span[i], _machine);
             resultBytes += _machine.LastResultBytes;
             if (_machine.IsLastResultWithheld || _machine.IsLastCompactionAnticipated)
@@ -434,7 +432,7 @@ internal sealed class Applier
                 _machine.Applied == snapshot.LastIncluded.Index, "A snapshot's body ends at the entry its header names.");
             _lastApplied = snapshot.LastIncluded;
             _membership = snapshot.Membership;
-            Hashes.Clear();
+            Marks.Hashes.Clear();
             Marks.ExpectLate(_lastApplied.Index.Value);
             Mark((long)snapshot.Length);
             _watches.Restored(_machine.Revision);

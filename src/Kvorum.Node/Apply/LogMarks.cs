@@ -54,6 +54,9 @@ public sealed class LogMarks
         }
     }
 
+    /// <summary>Samples of the state hash at indexes that are the same on every replica.</summary>
+    internal RecentHashes Hashes { get; } = new();
+
     /// <summary>Returns the samples whose log index is above the given one, oldest first.</summary>
     public IReadOnlyList<LogMark> After(ulong index)
     {

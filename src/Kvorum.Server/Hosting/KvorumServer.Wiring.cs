@@ -170,7 +170,6 @@ public sealed partial class KvorumServer
             Archive = () => archiver?.Status(),
             Splits = () => identity.Findings,
             Marks = () => host.Node.Marks,
-            Hashes = () => host.Node.Hashes.ToArray(),
         };
 
     /// <summary>

@@ -149,8 +149,9 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
         return values;
     }
 
-    private Dictionary<ulong, string>? RecentHashes() =>
-        sources.Hashes() is [_, ..] hashes ? hashes.ToDictionary(one => one.Index, one => $"{one.Hash:x16}") : null;
+    private Dictionary<ulong, string>? RecentHashes() => sources.Marks().Hashes.ToArray() is [_, ..] hashes
+        ? hashes.ToDictionary(one => one.Index, one => $"{one.Hash:x16}")
+        : null;
 
     private Dictionary<string, long> RoundTripsOf(NodeStatus status) =>
         ByName(status.Members, member => member.IsConnected ? context.Metrics.RecentRoundTripOf(member.Node) : null)

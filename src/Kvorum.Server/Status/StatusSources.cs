@@ -41,9 +41,6 @@ internal sealed class StatusSources(Func<long?> measureDisk)
 
     public Func<Node.LogMarks> Marks { get; init; } = () => new();
 
-    /// <summary>Returns the state hashes at a few recent log indexes.</summary>
-    public Func<(ulong Index, ulong Hash)[]> Hashes { get; init; } = () => [];
-
     /// <summary>
     /// The free disk space when it was last measured. It is cached, because measuring can block on a network file
     /// system.

@@ -17,7 +17,7 @@ public sealed class ReplicaComparisonTests
         await Wait.UntilAsync("all links", Wait.Usual, () => first.Node.Status.Members.All(one => one.IsConnected));
         Assert.Empty(await CompareAsync());
 
-        cluster.Servers.ForEach(server => server.Node.Hashes.OnApplied(4096, server == odd ? 1u : 2));
+        cluster.Servers.ForEach(server => server.Node.Marks.Hashes.OnApplied(4096, server == odd ? 1u : 2));
         Assert.Equal(["state-differs n3"], await CompareAsync());
 
         await odd.StopAsync();
