@@ -7,18 +7,7 @@ namespace Kvorum.Raft;
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>
-    /// How many times a follower that has lost its connection to the leader campaigns without waiting for the election
-    /// timeout. After that, the normal timeout applies.
-    /// </summary>
-    internal const int FastElectionAttemptsMax = 10;
-
-    /// <summary>
-    /// The leader whose lost connection triggered the current fast election; null if there is no fast election.
-    /// </summary>
-    private NodeId? _lostLeader;
-    private int _fastElectionTicks;
-    private int _fastAttempts;
+    private readonly FastElection _fastElection;
 
     /// <summary>The tick at which this replica became a pre-candidate.</summary>
     private ulong _preVoteStartedAt;
@@ -33,29 +22,6 @@ public sealed partial class RaftNode
         _options.ConnectedGraceTicks > 0 && node is { } id && FindPeer(id) is { IsUnconnected: false }
             ? _options.ConnectedGraceTicks
             : 0;
-
-    /// <summary>Schedules a retry of the fast election, with jitter, unless its attempts are used up.</summary>
-    private void RetryFastElectionIn(int ticks)
-    {
-        if (_lostLeader is null)
-        {
-            return;
-        }
-
-        _fastElectionTicks = 0;
-        _fastAttempts++;
-        if (_fastAttempts < FastElectionAttemptsMax)
-        {
-            _fastElectionTicks = ticks + _random.Between(1, _options.HurriedElectionTicksMax);
-        }
-    }
-
-    private void StopFastElection()
-    {
-        _lostLeader = null;
-        _fastElectionTicks = 0;
-        _fastAttempts = 0;
-    }
 
     /// <summary>
     /// Treats progress in receiving a large message as a sign that the sender is alive, and postpones timeouts. Does
@@ -90,6 +56,11 @@ public sealed partial class RaftNode
 
         peer.IsLinkLost = true;
         peer.IsUnconnected = true;
+        if (_awaited == lost.Peer && _leader is null)
+        {
+            _fastElection.RetryIn(0, ref _random); // The candidate that this node voted for is gone too.
+        }
+
         _awaited = _awaited == lost.Peer ? null : _awaited;
         if (_lead is { } lead)
         {
@@ -98,11 +69,9 @@ public sealed partial class RaftNode
         else if (_role == Role.Follower && _leader == lost.Peer)
         {
             RefuseFollowerReads(); // The read index requests on that connection are probably lost.
-            if (_lostLeader is null && !_options.CampaignsLate)
+            if (_fastElection.LostLeader is null && !_options.CampaignsLate)
             {
-                _lostLeader = lost.Peer;
-                _fastAttempts = 0;
-                _fastElectionTicks = _random.Between(1, _options.HurriedElectionTicksMax);
+                _fastElection.Start(lost.Peer, ref _random);
             }
         }
     }
@@ -116,9 +85,9 @@ public sealed partial class RaftNode
 
         peer.IsLinkLost = false;
         peer.IsUnconnected = false;
-        if (_lostLeader == made.Peer)
+        if (_fastElection.LostLeader == made.Peer)
         {
-            StopFastElection();
+            _fastElection.Stop();
         }
 
         if (_lead is { } lead)

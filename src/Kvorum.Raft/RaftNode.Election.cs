@@ -32,6 +32,11 @@ public sealed partial class RaftNode
     private bool IsLoneVoter =>
         _membership is { IsJoint: false, Voters.Length: 1 } && _membership.IsVoter(_options.Node);
 
+    /// <summary>How long a pre-vote takes part in ties. It must cover the round trip to a distant voter.</summary>
+    private int TieTicks => Math.Max(_options.HeartbeatTicks, _options.ElectionTicks / 2);
+
+    private bool IsPreVoteRecent => _role == Role.PreCandidate && _electionElapsed <= TieTicks;
+
     private void OnTick()
     {
         _now++;
@@ -49,8 +54,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        var isFastElectionDue = _fastElectionTicks == 1;
-        _fastElectionTicks = Math.Max(0, _fastElectionTicks - 1);
+        var isFastElectionDue = _fastElection.Tick();
         if (isFastElectionDue && CanCampaign)
         {
             PreCampaign("connection lost");
@@ -59,12 +63,17 @@ public sealed partial class RaftNode
         {
             OnElectionTimeout();
         }
+        else if (IsPreVoteRecent && _refused != 0 && _electionElapsed % _options.HeartbeatTicks == 0)
+        {
+            // Ask again, because a voter whose timer is slightly behind refuses only for a moment.
+            _refused = 0;
+            RequestVotes(_term.Next, isPreVote: true, isTransfer: false);
+        }
     }
 
     private void OnElectionTimeout()
     {
-        _lostLeader = null;
-        _fastElectionTicks = 0;
+        _fastElection.Stop();
         if (CanCampaign)
         {
             PreCampaign("timeout");
@@ -88,8 +97,7 @@ public sealed partial class RaftNode
 
         if (skipsPreVote && CanCampaign)
         {
-            _lostLeader = null;
-            _fastElectionTicks = 0;
+            _fastElection.Stop();
             Campaign("at once", isTransfer: false);
         }
         else
@@ -152,7 +160,7 @@ public sealed partial class RaftNode
         SetRole(Role.PreCandidate, leader: null);
         BeginCount();
         _effects.AddEvent(new CampaignStarted(_term.Next, IsPreVote: true, reason));
-        RetryFastElectionIn(_options.HurriedElectionTicksMax);
+        _fastElection.RetryIn(_options.HurriedElectionTicksMax, ref _random);
         _ownVoteCounts = true;
         RequestVotes(_term.Next, isPreVote: true, isTransfer: false);
         Count();
@@ -173,7 +181,7 @@ public sealed partial class RaftNode
         BeginCount();
         _ownVoteWrite = _effects.Write;
         _effects.AddEvent(new CampaignStarted(_term, IsPreVote: false, reason));
-        RetryFastElectionIn(2 * Math.Max(_options.HurriedElectionTicksMax, preVoteTicks));
+        _fastElection.RetryIn(2 * Math.Max(_options.HurriedElectionTicksMax, preVoteTicks), ref _random);
 
         // The vote requests are sent only after the disk sync, because they describe this node's log. Otherwise a crash
         // could lose the new term and the last entries. The node could then campaign in the same term again, and count
@@ -206,7 +214,7 @@ public sealed partial class RaftNode
 
             var request = new RequestVote(
                 _options.Group, _options.Node, peer.Node, term, _log.Last, isPreVote,
-                isPreVote ? _lostLeader : null, isTransfer,
+                isPreVote ? _fastElection.LostLeader : null, isTransfer,
                 self?.Incarnation ?? 0, self);
             if (isPreVote)
             {
@@ -282,11 +290,14 @@ public sealed partial class RaftNode
             return;
         }
 
-        if (_fastElectionTicks > 0)
+        // The other node is likely to win, so postpone this node's own fast election.
+        _fastElection.Reschedule(2 * _options.HurriedElectionTicksMax, ref _random);
+        if (IsPreVoteRecent && request.LostLeader == _fastElection.LostLeader)
         {
-            // This node is granting another node's pre-vote, so that node is likely to win. Postpone this node's own
-            // early election attempt.
-            _fastElectionTicks = (2 * _options.HurriedElectionTicksMax) + _random.Between(1, _options.HurriedElectionTicksMax);
+            // The loser of a tie withdraws, or the other voters could split the vote. It tries again after half a
+            // timeout, in case the winner receives no messages.
+            SetRole(Role.Follower, leader: null);
+            _electionTimeout = _options.CampaignsLate ? _electionTimeout : _electionElapsed + TieTicks;
         }
 
         _effects.AddSend(new VoteReply(_options.Group, _options.Node, request.From, request.Term, IsPreVote: true, Granted: true));
@@ -296,13 +307,13 @@ public sealed partial class RaftNode
     /// Breaks the tie between two pre-candidates: returns true if this node should reject the other node's pre-vote
     /// request. Otherwise each would grant the other's request, and they would split the real vote. The node with the
     /// more up-to-date log wins, then the one with the larger id. Unless this is a fast election after a lost leader,
-    /// the rule applies only during the first heartbeat interval of this node's pre-vote, so that a node whose outgoing
-    /// messages are lost cannot block the other node forever.
+    /// the rule applies only at the start of this node's pre-vote, so that a node whose outgoing messages are lost
+    /// cannot block the other node forever.
     /// </summary>
     private bool WinsTieAgainst(RequestVote request) =>
         _role == Role.PreCandidate
-        && request.LostLeader == _lostLeader
-        && (_lostLeader is not null || _electionElapsed <= _options.HeartbeatTicks)
+        && request.LostLeader == _fastElection.LostLeader
+        && (_fastElection.LostLeader is not null || IsPreVoteRecent)
         && (request.LastEntry == _log.Last
             ? _options.Node.CompareTo(request.From) > 0
             : _log.Last.IsAtLeastAsUpToDateAs(request.LastEntry));
@@ -333,6 +344,7 @@ public sealed partial class RaftNode
 
         ResetElectionTimer(); // Granting a vote restarts the timer, to give the candidate time to win (paper §5.2).
         _awaited = request.From;
+        _fastElection.Suspend();
         _effects.AddSendAfterSync(new VoteReply(_options.Group, _options.Node, request.From, _term, IsPreVote: false, Granted: true));
     }
 
@@ -400,6 +412,9 @@ public sealed partial class RaftNode
         if (_role == Role.Candidate && !_ownVoteCounts && persisted >= _ownVoteWrite)
         {
             _ownVoteCounts = true;
+
+            // The voters must sync their votes too, so allow them twice the time that this node's sync took.
+            _fastElection.Postpone(2 * _electionElapsed);
             Count();
         }
     }
@@ -430,18 +445,14 @@ public sealed partial class RaftNode
             // Even a majority of other votes is not enough until this node's vote is durable: after a crash, it could
             // forget the term in which it was leader.
             case VoteResult.Won when _ownVoteCounts && _role == Role.PreCandidate:
-                Campaign(_lostLeader is null ? "timeout" : "connection lost", isTransfer: false);
+                Campaign(_fastElection.LostLeader is null ? "timeout" : "connection lost", isTransfer: false);
                 break;
             case VoteResult.Won when _ownVoteCounts:
                 BecomeLeader();
                 break;
             case VoteResult.Lost:
                 SetRole(Role.Follower, leader: null);
-                if (_fastElectionTicks > 0)
-                {
-                    _fastElectionTicks = _random.Between(1, _options.HurriedElectionTicksMax);
-                }
-
+                _fastElection.Reschedule(0, ref _random);
                 break;
         }
 
@@ -465,7 +476,7 @@ public sealed partial class RaftNode
 
     private void BecomeLeader()
     {
-        StopFastElection();
+        _fastElection.Stop();
         var termStart = _log.Last.Index.Next;
         var progress = new PeerProgress[_peers.Length];
         for (var i = 0; i < progress.Length; i++)
@@ -517,7 +528,7 @@ public sealed partial class RaftNode
         }
 
         _electionElapsed = 0;
-        StopFastElection();
+        _fastElection.Stop();
         _awaited = leader;
     }
 

@@ -51,6 +51,7 @@ public sealed partial class RaftNode
         ArgumentNullException.ThrowIfNull(recovered);
         _options = options;
         _random = new SplitMixRandom(options.Seed);
+        _fastElection = new FastElection(options.HurriedElectionTicksMax);
         _incarnation = options.Incarnation;
         _ownMayVote = recovered.MayVote && !recovered.NonVoters.Contains(options.Node);
         _standings.AddRange(recovered.Standings);

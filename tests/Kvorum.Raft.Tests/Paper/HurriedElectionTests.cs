@@ -142,7 +142,7 @@ public sealed class HurriedElectionTests
             }
         }
 
-        Assert.Equal(RaftNode.FastElectionAttemptsMax, attempts);
+        Assert.Equal(FastElection.AttemptsMax, attempts);
         Assert.Equal(1UL, node.Term.Value);
         TickUntil(node, Role.PreCandidate); // The ordinary timeout still comes.
     }
