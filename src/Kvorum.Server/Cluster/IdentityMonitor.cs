@@ -98,6 +98,7 @@ internal sealed class IdentityMonitor(
                 .ToDictionary(finding => finding.Key, finding => rounds.GetValueOrDefault(finding.Key) + 1);
             var larger = verdicts[IdentityVerdict.Pause].FirstOrDefault();
             PauseFor(larger);
+            context.Gate.SetRival(all.Any(other => IdentityRule.IsRival(own, other)));
             _findings = (larger, verdicts[IdentityVerdict.WaitForMembers].FirstOrDefault()) switch
             {
                 ({ } member, _) => [_texts.Paused(member)],

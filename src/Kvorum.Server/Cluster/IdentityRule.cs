@@ -174,8 +174,16 @@ internal static class IdentityRule
     {
         IdentityPhase.Start => false,
         IdentityPhase.FirstStart => other.Cluster != own.Cluster,
-        _ => other.Cluster != own.Cluster || RelationOf(own, other) is Relation.Duplicate or Relation.Separate,
+        _ => other.Cluster != own.Cluster || other.Contact.Reason is ContactReason.ForeignDirectory
+            || RelationOf(own, other) is Relation.Duplicate or Relation.Separate,
     };
+
+    /// <summary>
+    /// Whether the other node's cluster has a leader and another history, and counts this node's address as a member's.
+    /// Its clients then reach this node too.
+    /// </summary>
+    public static bool IsRival(OwnIdentity own, Respondent other) => other.HasLeader && !own.IgnoresRunningCluster
+        && (other.Contact.Reason is ContactReason.ForeignDirectory || RelationOf(own, other) is Relation.Predecessor);
 
     /// <summary>Returns the addresses that a running node probes in one round.</summary>
     /// <param name="refusals">

@@ -5,9 +5,9 @@ using Kvorum.Server.Grpc;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Ends long-running calls when the node has no leader or is impaired (for example, by a hung disk). All calls share
-/// one timer, so an idle call uses no CPU time; the timer runs only while calls are registered. The timer also notifies
-/// the calls when history has been compacted. Thread-safe.
+/// Ends long-running calls when the node has no leader, is impaired (for example, by a hung disk) or is detached. All
+/// calls share one timer, so an idle call uses no CPU time; the timer runs only while calls are registered. The timer
+/// also notifies the calls when history has been compacted. Thread-safe.
 /// </summary>
 internal sealed class CallGuards(ServerContext context)
 {
@@ -25,7 +25,7 @@ internal sealed class CallGuards(ServerContext context)
     /// Monitors a call until the returned object is disposed, and ends the call if the node cannot serve it.
     /// </summary>
     /// <param name="needsLeader">
-    /// True to end the call when there is no leader; false to end it when the node is impaired.
+    /// True to end the call when there is no leader; false to end it when the node is impaired or detached.
     /// </param>
     /// <param name="onCompacted">
     /// Called, with a lock held, at most one election timeout after the store's history is compacted.
@@ -65,12 +65,15 @@ internal sealed class CallGuards(ServerContext context)
     private void Tick()
     {
         var status = context.Status;
+        var detachment = context.Gate.Detachment;
         Guard[] failed;
         lock (_lock)
         {
             _ticks++;
             _lastTickWithLeader = status.Leader is null ? _lastTickWithLeader : _ticks;
-            failed = status is { Leader: not null, IsRefusing: false } ? [] : [.. _guards.Where(HasFailed)];
+            failed = status is { Leader: not null, IsRefusing: false } && detachment is Detachment.None
+                ? []
+                : [.. _guards.Where(HasFailed)];
             if (_compactedRevision != status.CompactedRevision)
             {
                 _compactedRevision = status.CompactedRevision;
@@ -83,15 +86,30 @@ internal sealed class CallGuards(ServerContext context)
 
         foreach (var guard in failed)
         {
-            guard.Call.End(guard.NeedsLeader ? EtcdErrors.NoLeader() : new GrpcException(
-                GrpcStatusCode.Unavailable,
-                EtcdErrors.StatusOf(new NodeImpairedException(status.Impairment)).Detail));
+            Exception cause = status.IsRefusing
+                ? new NodeImpairedException(status.Impairment)
+                : new ReferredException(detachment);
+            guard.Call.End(guard.NeedsLeader
+                ? EtcdErrors.NoLeader()
+                : new GrpcException(GrpcStatusCode.Unavailable, $"kvorum: {cause.Message}"));
         }
 
         bool HasFailed(Guard guard) => guard.NeedsLeader
             ? _ticks - Math.Max(_lastTickWithLeader, guard.StartTick) >= LeaderlessTimeoutsMax
-            : status.IsRefusing;
+            : status.IsRefusing || IsReferred(guard, detachment);
     }
+
+    /// <summary>
+    /// A node that merely has had no leader ends only the watches of etcd's Go client, which is known to resume them.
+    /// It first gives them time to replay its history.
+    /// </summary>
+    private bool IsReferred(Guard guard, Detachment detachment) => detachment switch
+    {
+        Detachment.None => false,
+        Detachment.NoLeaderSinceStart => _ticks - guard.StartTick >= LeaderlessTimeoutsMax
+            && guard.Call is { Referral.Method.IsWatch: true, IsGoClient: true, RequiresLeader: false },
+        _ => guard.Call.Referral is not null,
+    };
 
     private sealed class Guard(CallGuards owner, GrpcCall call, bool needsLeader, long startTick, Action? onCompacted)
         : IDisposable

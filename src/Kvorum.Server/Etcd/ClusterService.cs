@@ -24,6 +24,7 @@ internal sealed class ClusterService(EtcdNode node)
 
     private async ValueTask<V3.MemberListResponse> ListAsync(V3.MemberListRequest request, GrpcCall call)
     {
+        await call.ReferIfDetachedAsync(needsLeader: request.Linearizable).ConfigureAwait(false);
         var consistency = request.Linearizable ? Consistency.Linearizable : Consistency.Local;
         await call.CatchUpAsync(consistency).ConfigureAwait(false);
         var response = new V3.MemberListResponse { Header = node.Header(0) };

@@ -50,7 +50,10 @@ internal sealed class KvService(EtcdNode node)
 
         // A request with a deduplication session goes through the log even if it is read-only, so that a retry gets the
         // same response.
-        var result = txn.IsReadOnly && SessionOf(call) is null
+        var isRead = txn.IsReadOnly && SessionOf(call) is null;
+        await call.ReferIfDetachedAsync(needsLeader: !isRead || !EtcdMapping.IsSerializable(request))
+            .ConfigureAwait(false);
+        var result = isRead
             ? await ReadAsync(txn, request, call).ConfigureAwait(false)
             : await ProposeAsync(txn, request.CalculateSize(), call).ConfigureAwait(false);
         return EtcdMapping.ToTxnResponse(result, request, node.Header(result.Revision));

@@ -107,6 +107,10 @@ internal static class EtcdErrors
                 (GrpcStatusCode.Unavailable, "kvorum: overloaded after a part of the call was applied"),
             OverloadedException when method.IsWatch && call is { IsJson: false } =>
                 (GrpcStatusCode.Unavailable, TooManyRequestsText),
+            OverloadedException { Cause: not null } when call is { Referral: not null } =>
+                (GrpcStatusCode.Unavailable, "kvorum: the node is busy"),
+            Grpc.ReferredException when method.IsStreaming =>
+                (GrpcStatusCode.Unavailable, $"kvorum: {failure.Message}"),
             NoLeaderException or AuthUnknownException when call is not null && MustResume(method, call) =>
                 (GrpcStatusCode.Unavailable, $"kvorum: no leader has updated this node yet. {failure.Message}"),
             var reason => StatusOf(reason),
@@ -117,7 +121,8 @@ internal static class EtcdErrors
     {
         GrpcException grpc => (grpc.Code, grpc.Detail),
         CallerRefusedException refused => StatusOf(Of(refused.Refusal)),
-        NoLeaderException or AuthUnknownException => (GrpcStatusCode.Unavailable, NoLeaderText),
+        NoLeaderException or AuthUnknownException or Grpc.ReferredException =>
+            (GrpcStatusCode.Unavailable, NoLeaderText),
         OverloadedException => (GrpcStatusCode.ResourceExhausted, TooManyRequestsText),
         QuotaExceededException quota => (GrpcStatusCode.ResourceExhausted, TextOf(quota.Excess)),
         ExceedsBudgetException => (GrpcStatusCode.ResourceExhausted, $"kvorum: {failure.Message}"),

@@ -60,6 +60,15 @@ internal sealed class GrpcCall : ClientRequest
     /// <summary>Whether the caller is etcd's Go client, the only one that sends its API version.</summary>
     public bool IsGoClient => Metadata(ClientVersions.Header) is [_, ..];
 
+    /// <summary>Whether the caller is Kvorum's client, the only one that asks for hints.</summary>
+    public bool IsKvorumClient => Metadata(KvorumMetadata.Hints) is not null;
+
+    /// <summary>The timeout that the client sent; null if it set none.</summary>
+    public TimeSpan? ClientTimeout => _timeout;
+
+    /// <summary>Null for callers that are never sent on: those of the JSON gateway, and those in this process.</summary>
+    public (Referral Rules, GrpcMethod Method)? Referral { get; init; }
+
     public bool HasLeader => _context.Status.Leader is not null;
 
     /// <summary>Fires when the client disconnects or cancels, or when the server ends a long-running call.</summary>
@@ -67,6 +76,11 @@ internal sealed class GrpcCall : ClientRequest
 
     /// <summary>The reason passed to <see cref="End"/>; null if it was not called.</summary>
     public GrpcException? EndReason => Volatile.Read(ref _endReason);
+
+    /// <summary>Sends the client on if its request needs a leader, and this node is detached.</summary>
+    /// <exception cref="ReferredException">The client must use another member.</exception>
+    public Task ReferIfDetachedAsync(bool needsLeader) =>
+        needsLeader && Referral is var (rules, method) ? rules.CheckLeaderAsync(method, this) : Task.CompletedTask;
 
     /// <summary>Ends a long-running call with an error. The first reason wins. Callable from any thread.</summary>
     public void End(GrpcException reason)

@@ -23,6 +23,7 @@ internal sealed class GrpcHost
     private readonly FrozenSet<string> _services;
     private readonly ServerContext _context;
     private readonly IncarnationHint _incarnations = new();
+    private readonly Referral _referral;
     private readonly Func<object, Task> _addMigration;
     private readonly ILogger _logger;
     private int _pausedWatches;
@@ -32,6 +33,7 @@ internal sealed class GrpcHost
         _methods = methods.ToFrozenDictionary(one => one.Method.Path, StringComparer.Ordinal);
         _services = _methods.Values.Select(one => one.Method.Service).ToFrozenSet(StringComparer.Ordinal);
         _context = context;
+        _referral = new Referral(context);
         _addMigration = AddMigrationAsync;
         _logger = logger;
     }
@@ -70,13 +72,9 @@ internal sealed class GrpcHost
         {
             RefuseCompression(request);
             LiftBodyLimits(http, method.IsStreaming, _context.Gate.Limits);
-            call = new GrpcCall(
-                http, GrpcCall.TimeoutOf(request), isJson: false,
-                method.IsLongRunning
-                    ? http.Features.Get<InProcessCaller>()?.Closing ?? _context.Lifetime.NodeStreamsEnd
-                    : null,
-                _context, method.Use);
+            call = NewCall(http, method);
             call.Enter();
+            await (call.Referral?.Rules.CheckAsync(method, call) ?? Task.CompletedTask).ConfigureAwait(false);
             await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, new FramePipe(http, call) { Counters = counters }).ConfigureAwait(false);
             call.Succeeded = true;
@@ -89,6 +87,7 @@ internal sealed class GrpcHost
         catch (Exception failure)
         {
             failure = OversizedRequest.Explain(failure, request, _context.Gate.Limits.RequestBytes);
+            failure = call?.Referral?.Rules.Explain(failure, method) ?? failure;
             (code, var detail) = EtcdErrors.StatusOf(failure, method, call);
             if (code is GrpcStatusCode.Internal && failure is not GrpcException)
             {
@@ -97,7 +96,7 @@ internal sealed class GrpcHost
 
             call?.CountIfRefused(code, failure);
             await PaceAsync(method, call, failure).ConfigureAwait(false);
-            Fail(http, code, detail, failure, method, hadEffect: call is { IsApplied: true });
+            Fail(http, code, detail, failure, method, call);
         }
         finally
         {
@@ -117,6 +116,17 @@ internal sealed class GrpcHost
         {
             rate.MinDataRate = null;
         }
+    }
+
+    private GrpcCall NewCall(HttpContext http, GrpcMethod method)
+    {
+        var inProcess = http.Features.Get<InProcessCaller>();
+        return new GrpcCall(
+            http, GrpcCall.TimeoutOf(http.Request), isJson: false,
+            method.IsLongRunning ? inProcess?.Closing ?? _context.Lifetime.NodeStreamsEnd : null, _context, method.Use)
+        {
+            Referral = inProcess is null ? (_referral, method) : null,
+        };
     }
 
     /// <summary>
@@ -149,21 +159,24 @@ internal sealed class GrpcHost
     }
 
     private static void Fail(
-        HttpContext http, GrpcStatusCode code, string detail, Exception failure, GrpcMethod method, bool hadEffect)
+        HttpContext http, GrpcStatusCode code, string detail, Exception failure, GrpcMethod method, GrpcCall? call)
     {
         var response = http.Response;
+        var hadEffect = call is { IsApplied: true };
 
         // Make etcd's Go client try another endpoint. That client treats nearly every unary call as a write, even a
         // login, and retries a write only if the error message is exactly RetryWriteText. Send the real cause in a
         // header instead.
-        if (failure is NodeImpairedException && !hadEffect && method is { IsStreaming: false, Name: not "Range" })
+        var isForOthers = failure is NodeImpairedException || (call is { IsGoClient: true }
+            && failure is ReferredException or NodeStoppedException or OverloadedException { Cause: not null });
+        if (isForOthers && !hadEffect && !response.HasStarted && method is { IsStreaming: false, Name: not "Range" })
         {
             response.Headers[KvorumMetadata.Reason] = detail;
             detail = EtcdErrors.RetryWriteText;
         }
 
         // etcd's clients match the exact message, so the cause goes in a separate header.
-        if (failure is OverloadedException && !hadEffect && !response.HasStarted)
+        if (failure is OverloadedException or ReferredException && !hadEffect && !response.HasStarted)
         {
             response.Headers[KvorumMetadata.Reason] = $"{detail}. {failure.Message}";
         }

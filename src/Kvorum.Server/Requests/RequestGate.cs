@@ -20,7 +20,9 @@ internal sealed class RequestGate
     private volatile NodeMetrics _metrics;
     private volatile string? _closedBecause;
     private volatile bool _isSuspended;
+    private volatile bool _hasRival;
     private volatile bool _awaitsAuth;
+    private long _startedAt;
 
     /// <summary>
     /// The users and roles from before the fault-injection lab restarted the node. They are used until the restarted
@@ -37,6 +39,8 @@ internal sealed class RequestGate
         _metrics = metrics;
         Audit = audit;
         Timeout = options.RequestTimeout;
+        DetachedAfter = 5 * TimeSpan.FromSeconds(Math.Max(1, options.ElectionTimeout.TotalSeconds));
+        _startedAt = time.GetTimestamp();
         TrustsCertificates = options.ClientTls.DemandsCertificate;
         AuditsWrites = options.Auth.AuditsWrites;
         _requiresAuth = options.Auth.IsRequired;
@@ -132,6 +136,19 @@ internal sealed class RequestGate
 
     public bool IsSuspended => _isSuspended;
 
+    /// <summary>How long after its start a node that has had no leader begins to send clients on.</summary>
+    public TimeSpan DetachedAfter { get; }
+
+    /// <summary>
+    /// Why clients should use another member. A node that has lost its leader is not detached, because it cannot tell
+    /// whether the others have one.
+    /// </summary>
+    public Detachment Detachment => _isSuspended ? Detachment.Paused
+        : Status is not { HasHadLeader: false, Leader: null } ? Detachment.None
+        : _hasRival ? Detachment.BesideRival
+        : Budget.Time.GetElapsedTime(Volatile.Read(ref _startedAt)) < DetachedAfter ? Detachment.None
+        : Detachment.NoLeaderSinceStart;
+
     public IKvorum RunningNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason)
         : _isSuspended ? throw new NoLeaderException()
         : _node;
@@ -146,6 +163,9 @@ internal sealed class RequestGate
     /// </summary>
     public void Suspend(bool isSuspended) => _isSuspended = isSuspended;
 
+    /// <summary>Records whether another cluster has a leader in the place of this node's cluster.</summary>
+    public void SetRival(bool exists) => _hasRival = exists;
+
     public void Open(KvorumNode restarted)
     {
         restarted.Admission.OnWait = Shortages.CountWait;
@@ -153,6 +173,7 @@ internal sealed class RequestGate
         var auth = IsAuthKnown ? Auth : null;
         _metrics = metrics;
         _authBeforeRestart = auth;
+        Volatile.Write(ref _startedAt, Budget.Time.GetTimestamp());
         _node = restarted;
         _closedBecause = null;
     }

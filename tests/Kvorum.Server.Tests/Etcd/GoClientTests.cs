@@ -112,6 +112,34 @@ public sealed class GoClientTests
         }
     }
 
+    [Theory]
+    [InlineData("3.4", false)]
+    [InlineData("3.5", true)]
+    public async Task A_call_waits_for_a_cluster_that_is_forming_or_returning(string version, bool isReturning)
+    {
+        await using var cluster = new TestCluster(nodes: 2);
+        if (isReturning)
+        {
+            await cluster.StartAllAsync();
+            await Task.WhenAll(cluster.Servers.Select(server => server.StopAsync()));
+            File.Delete(Path.Combine(cluster.Options(1).DataPath, "applied")); // As after a power cut.
+        }
+
+        var first = await cluster.StartAsync(cluster.Options(1));
+        await LabCluster.WaitAsync("detachment", () => first.Context.Gate.Detachment is not Detachment.None);
+        using var strict = Start(version, [cluster.Url(1, "")], "watch", "a");
+        await strict.WaitForExitAsync(Wait.Usual);
+        Assert.Contains("etcdserver: no leader", strict.Errors, StringComparison.Ordinal);
+        using var put = Start(version, [cluster.Url(1, "")], "put", "a", "1");
+        using var get = Start(version, [cluster.Url(1, "")], "get", "a");
+        await UntilUnavailableAsync(first, "Put", times: 8);
+
+        await cluster.StartAsync(cluster.Options(2));
+
+        Assert.True(await put.WaitForExitAsync(Wait.Usual) == 0, put.Errors);
+        Assert.True(await get.WaitForExitAsync(Wait.Usual) == 0, get.Errors);
+    }
+
     private static KvorumProcess Start(string version, Uri[] endpoints, params string[] arguments) =>
         KvorumProcess.Start(
             version is "3.5" ? Tool.OfEtcd35("etcdctl") : Tool.Require("etcdctl", "Debian package etcd-client"),

@@ -1,0 +1,17 @@
+using Kvorum.Node;
+
+namespace Kvorum.Server.Grpc;
+
+/// <summary>Sends a call on to another member; see <see cref="Referral"/>.</summary>
+internal sealed class ReferredException(Detachment detachment)
+    : KvorumException($"This node {CauseOf(detachment)}. Nothing was changed; retry on another member.")
+{
+    public override bool IsSafeToRetry => true;
+
+    private static string CauseOf(Detachment detachment) => detachment switch
+    {
+        Detachment.Paused => "is paused, because its data may not be its cluster's",
+        Detachment.BesideRival => "has no leader, and another cluster runs at its members' addresses",
+        _ => "has had no leader since it started",
+    };
+}

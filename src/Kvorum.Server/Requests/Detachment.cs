@@ -1,0 +1,19 @@
+namespace Kvorum.Server;
+
+/// <summary>Why a running node takes no part in its cluster, so that its clients should use another member.</summary>
+internal enum Detachment
+{
+    None,
+
+    /// <summary>
+    /// The node has had no leader since it started, several election timeouts ago. It may be the cluster's only
+    /// survivor, so it still serves what needs no leader.
+    /// </summary>
+    NoLeaderSinceStart,
+
+    /// <summary>The node has had no leader since it started, and another cluster leads in its cluster's place.</summary>
+    BesideRival,
+
+    /// <summary>The node serves nothing, because its data may not be its cluster's.</summary>
+    Paused,
+}
