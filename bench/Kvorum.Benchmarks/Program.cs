@@ -31,6 +31,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["placement"] = PlacementScenario.RunAsync,
     ["queue"] = QueueScenario.RunAsync,
     ["quota-rates"] = QuotaRatesScenario.RunAsync,
+    ["silent-node"] = SilentNodeScenario.RunAsync,
     ["steady-use"] = SteadyUseScenario.RunAsync,
     ["summary"] = SummaryScenario.RunAsync,
     ["tenant-flood"] = TenantFlood.RunAsync,

@@ -85,11 +85,13 @@ public sealed partial class KvorumClient
     {
         ArgumentNullException.ThrowIfNull(output);
         var endpoints = await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
+        var first = await SilenceProbe.ChooseAsync(endpoints, 0, isGrpc: true, _options.Timeout, _options.Time, cancel)
+            .ConfigureAwait(false);
         var problems = new List<string>();
         var causes = FailureCauses.None;
         for (int i = 0, renewals = 0; i < endpoints.Length; i++)
         {
-            var endpoint = endpoints[i];
+            var endpoint = endpoints[(first + i) % endpoints.Length];
             using var body = new ByteArrayContent(MessageBody.Frame(new V3.SnapshotRequest()));
             var done = 0L;
             string? token = null;

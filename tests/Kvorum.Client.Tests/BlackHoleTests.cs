@@ -159,7 +159,10 @@ public sealed class BlackHoleTests : IDisposable
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
         {
             var timer = base.CreateTimer(callback, state, dueTime, period);
-            if (dueTime < TimeSpan.FromMinutes(1) && IsWatched.Value)
+
+            // The probe's timers end no attempt, and may be due after the end of the call.
+            var isProbe = dueTime == SilenceProbe.Delay || dueTime == SilenceProbe.HeadStart;
+            if (dueTime < TimeSpan.FromMinutes(1) && !isProbe && IsWatched.Value)
             {
                 _due.Add(GetUtcNow() + dueTime);
             }

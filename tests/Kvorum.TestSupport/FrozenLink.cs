@@ -23,6 +23,7 @@ public sealed class FrozenLink : IDisposable
 
     private volatile TaskCompletionSource _open = Opened();
     private volatile bool _dropsResponses;
+    private int _accepted;
 
     public FrozenLink(string nodeUrl)
     {
@@ -53,6 +54,9 @@ public sealed class FrozenLink : IDisposable
     public Action<int>? OnCarried { get; set; }
 
     public int Connections => _connections.Count;
+
+    /// <summary>How many connections clients have opened so far.</summary>
+    public int Accepted => Volatile.Read(ref _accepted);
 
     /// <summary>Closes the open connections, which lose what they hold, and ends a freeze or a loss.</summary>
     public void Reset()
@@ -105,6 +109,7 @@ public sealed class FrozenLink : IDisposable
 
     private async Task CarryAsync(TcpClient client)
     {
+        Interlocked.Increment(ref _accepted);
         using var near = client;
         using var far = new TcpClient { NoDelay = true };
         near.NoDelay = true;

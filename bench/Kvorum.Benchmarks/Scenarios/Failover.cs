@@ -39,7 +39,7 @@ internal static class Failover
     }
 
     /// <summary>Waits for all peer connections, which a node that has just returned needs for an election.</summary>
-    private static void WaitUntilConnected(StoreNode node, int peers) => Http.Poll(() =>
+    public static void WaitUntilConnected(StoreNode node, int peers) => Http.Poll(() =>
     {
         var metrics = Http.Get($"{node.Url}/metrics").Split('\n');
         var connected = metrics.Count(line => line.EndsWith(" 1", StringComparison.Ordinal)
@@ -51,7 +51,7 @@ internal static class Failover
     /// Starts puts until one succeeds. They overlap, because a put that was forwarded to the failed leader can hang
     /// until its timeout, which would hide the time of the election.
     /// </summary>
-    private static async Task WriteAsync(StoreCaller caller)
+    public static async Task WriteAsync(StoreCaller caller)
     {
         var written = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         for (var attempt = 0; attempt < AttemptsMax; attempt++)

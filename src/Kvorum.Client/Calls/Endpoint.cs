@@ -65,6 +65,7 @@ internal sealed class Endpoint : IDisposable
         _certificateHint = url.Scheme == Uri.UriSchemeHttps
             ? $" The node may require a client certificate ({options.CertificateSetting}); see its log."
             : "";
+        Liveness = new Liveness(RespondsAsync);
         _http = NewInvoker(options, options.PingInterval);
         _etcdHttp = NewInvoker(options, options.PingInterval > EtcdPingMin ? options.PingInterval : EtcdPingMin);
     }
@@ -90,6 +91,8 @@ internal sealed class Endpoint : IDisposable
 
     /// <summary>Whether part of any large response arrived within the last second.</summary>
     public bool IsReceiving => _time.GetElapsedTime(Volatile.Read(ref _receivedAt)) < ReceivingGapMax;
+
+    public Liveness Liveness { get; }
 
     public OutageLog Outage { get; } = new();
 
@@ -155,7 +158,7 @@ internal sealed class Endpoint : IDisposable
             }
 
             return Classify(response, reader, responseMessage);
-        }, cancel);
+        }, cancel, isUpload: body.Length > CallClock.PartBytes);
 
     /// <summary>
     /// Makes one attempt at an HTTP request. Even an error response is returned, with its message as the problem.
@@ -194,7 +197,11 @@ internal sealed class Endpoint : IDisposable
         return await CallAsync(request, authorization, cancel).ConfigureAwait(false);
     }
 
-    public void OnLargeData() => Volatile.Write(ref _receivedAt, _time.GetTimestamp());
+    public void OnLargeData()
+    {
+        Volatile.Write(ref _receivedAt, _time.GetTimestamp());
+        Liveness.OnSign();
+    }
 
     public void Dispose()
     {
@@ -250,14 +257,32 @@ internal sealed class Endpoint : IDisposable
     /// <summary>
     /// Sends a health check to find out whether the server is etcd, unless an earlier response has already shown that.
     /// </summary>
-    private async Task IdentifyAsync(CancellationToken cancel)
+    private Task IdentifyAsync(CancellationToken cancel) =>
+        _hasResponded ? Task.CompletedTask : CheckHealthAsync(isGrpc: true, cancel);
+
+    private async Task<bool> CheckHealthAsync(bool isGrpc, CancellationToken cancel)
     {
-        if (!_hasResponded)
+        using var check = isGrpc
+            ? Request(EtcdMethods.HealthCheckPath, new ByteArrayContent(new byte[GrpcFraming.HeaderBytes]))
+            : RestRequest.Get("/livez").ToMessage(Url);
+        using var response = isGrpc
+            ? await CallAsync(check, authorization: null, cancel).ConfigureAwait(false)
+            : await ExchangeAsync(check, authorization: null, cancel).ConfigureAwait(false);
+        await response.Content.CopyToAsync(Stream.Null, cancel).ConfigureAwait(false);
+        return response.IsSuccessStatusCode;
+    }
+
+    private async Task<bool> RespondsAsync(bool isGrpc)
+    {
+        using var timeout = new CancellationTokenSource(Liveness.CheckTimeout, _time);
+        try
         {
-            using var empty = new ByteArrayContent(new byte[GrpcFraming.HeaderBytes]);
-            using var check = Request(EtcdMethods.HealthCheckPath, empty);
-            using var response = await CallAsync(check, authorization: null, cancel).ConfigureAwait(false);
-            await response.Content.CopyToAsync(Stream.Null, cancel).ConfigureAwait(false);
+            return await CheckHealthAsync(isGrpc, timeout.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (
+            e is HttpRequestException or IOException or OperationCanceledException or ObjectDisposedException)
+        {
+            return false;
         }
     }
 
@@ -291,6 +316,7 @@ internal sealed class Endpoint : IDisposable
 
         CallSpans.Propagate(request);
         var response = await (_isEtcd ? _etcdHttp : _http).SendAsync(request, cancel).ConfigureAwait(false);
+        Liveness.OnSign();
         _certificateHint = "";
         _diagnose = null;
         return response;
@@ -299,10 +325,11 @@ internal sealed class Endpoint : IDisposable
     /// <summary>Turns transport failures and the timeout into failed attempts.</summary>
     private async Task<Attempt<TResponse>> AttemptAsync<TResponse>(
         TimeSpan limit, CallClock? clock, Func<AttemptTimeout, CancellationToken, Task<Attempt<TResponse>>> send,
-        CancellationToken cancel)
+        CancellationToken cancel, bool isUpload = false)
     {
         using var timeout = new AttemptTimeout(limit, clock, this, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancel);
+        Liveness.AddUploads(isUpload ? 1 : 0);
         try
         {
             return await send(timeout, either.Token).ConfigureAwait(false);
@@ -333,6 +360,10 @@ internal sealed class Endpoint : IDisposable
                 ? Attempt<TResponse>.Failed(hadNoEffect: false, timeout.Problem, FailureCauses.NoResponse)
                 : Attempt<TResponse>.Failed(hadNoEffect: true, $"no connection within {limit.TotalSeconds:0.0} s");
             return failure with { IsTimedOut = true };
+        }
+        finally
+        {
+            Liveness.AddUploads(isUpload ? -1 : 0);
         }
     }
 

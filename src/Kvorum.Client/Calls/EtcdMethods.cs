@@ -11,8 +11,9 @@ internal static class EtcdMethods
 
     public const string HealthCheckPath = "/grpc.health.v1.Health/Check";
 
+    public const string LeaseService = "etcdserverpb.Lease";
+
     private const string Kv = "etcdserverpb.KV";
-    private const string LeaseService = "etcdserverpb.Lease";
     private const string Cluster = "etcdserverpb.Cluster";
     private const string Maintenance = "etcdserverpb.Maintenance";
 

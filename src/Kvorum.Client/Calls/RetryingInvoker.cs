@@ -162,16 +162,17 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     {
         var name = $"{request.Method} {request.PathAndQuery}";
         var call = new Call(name, request.IdempotencyKey is not null, ClockOf(timeout: null), cancel);
-        call.Begin(await Pool.EndpointsAsync(options.Timeout, cancel).ConfigureAwait(false), Pool.Preferred);
+        await BeginAsync(call, isRepeatable: request.Method == HttpMethod.Get, isGrpc: false).ConfigureAwait(false);
         while (true)
         {
             var step = await NextAsync(call).ConfigureAwait(false);
-            var endpoint = call.Endpoints[step.Endpoint];
-            var attempt = await endpoint.SendAsync(request, Login.Basic, step.Limit, cancel).ConfigureAwait(false);
+            var (responder, attempt) = await AttemptAsync(call, step, (index, end) =>
+                call.Endpoints[index].SendAsync(request, Login.Basic, step.Limit, end)).ConfigureAwait(false);
+            var endpoint = call.Endpoints[responder];
             if (attempt is { Outcome: AttemptOutcome.Answered, Response: { } response })
             {
                 endpoint.Outage.Served(Logger, endpoint.Name, call.NeedsQuorum);
-                Pool.Prefer(step.Endpoint);
+                Pool.Prefer(responder);
                 if (response.AccessError is { } refusal)
                 {
                     throw call.Failover.MayBeApplied ? call.Unknown(refusal) : refusal;
@@ -276,8 +277,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     private async Task<TResponse> RunAsync<TResponse>(Call call, GrpcMethod<TResponse> method, byte[] body)
         where TResponse : class, IMessage<TResponse>
     {
-        var endpoints = await Pool.EndpointsAsync(call.Clock.Limit, call.Cancel).ConfigureAwait(false);
-        call.Begin(endpoints, Pool.Preferred);
+        // Changes of users, members and alarms are not deduplicated, so a late copy could undo a later change.
+        var isRepeatable = body.Length <= CallClock.PartBytes
+            && (!call.IsWrite || call.Stamp is not null || method.Service == EtcdMethods.LeaseService);
+        await BeginAsync(call, isRepeatable, isGrpc: true).ConfigureAwait(false);
 
         // Capture the highest revision seen so far once, before the first attempt, and check every response against it.
         // A deduplicated retry returns the revision of the first attempt. Compared with a revision seen since then,
@@ -286,7 +289,7 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         while (true)
         {
             var step = await NextAsync(call).ConfigureAwait(false);
-            var endpoint = endpoints[step.Endpoint];
+            var endpoint = call.Endpoints[step.Endpoint];
             if (call is { Stamp: not null, Failover.MayBeApplied: true }
                 && !await DeduplicatesAsync(call, step).ConfigureAwait(false))
             {
@@ -343,6 +346,40 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         }
     }
 
+    /// <summary>Resolves the call's endpoints, and chooses the one to ask first.</summary>
+    /// <param name="isRepeatable">Whether the request is safe and cheap to send to two endpoints at once.</param>
+    private async ValueTask BeginAsync(Call call, bool isRepeatable, bool isGrpc)
+    {
+        var endpoints = await Pool.EndpointsAsync(call.Clock.Limit, call.Cancel).ConfigureAwait(false);
+        call.MayBypass = isRepeatable && endpoints.Length > 1;
+        call.Begin(endpoints, isRepeatable
+            ? Pool.Preferred
+            : await SilenceProbe.ChooseAsync(endpoints, Pool.Preferred, isGrpc, call.Clock.Limit, Time, call.Cancel)
+                .ConfigureAwait(false));
+    }
+
+    /// <summary>Makes one attempt, and bypasses a silent endpoint if the call allows that.</summary>
+    private async ValueTask<(int Endpoint, Attempt<T> Attempt)> AttemptAsync<T>(
+        Call call, FailoverStep step, Func<int, CancellationToken, Task<Attempt<T>>> ask)
+    {
+        if (!call.MayBypass)
+        {
+            return (step.Endpoint, await ask(step.Endpoint, call.Cancel).ConfigureAwait(false));
+        }
+
+        var attempt = new BypassingAttempt<T>(call.Endpoints, step.Endpoint, ask, Time);
+        var result = await attempt.RunAsync(call.Cancel).ConfigureAwait(false);
+        call.Failover.Ended(attempt.MayBeApplied ? AttemptOutcome.Unknown : AttemptOutcome.NoEffect, call.IsWrite);
+        if (result.Endpoint != step.Endpoint)
+        {
+            var silent = call.Endpoints[step.Endpoint];
+            var level = silent.Outage.Failed(needsQuorum: false);
+            Logger.AttemptFailed(level, silent.Name, call.Name, "no response, while another endpoint responded");
+        }
+
+        return result;
+    }
+
     /// <returns>
     /// The endpoint that the result came from, the result of the attempt, and the leader's URL if a response reported
     /// it.
@@ -355,16 +392,27 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         var (responder, attempt) = method.IsHedged
             ? await HedgedAttempt.RunAsync(step.Endpoint, call.Endpoints.Length, AskOneAsync, Time, call.Cancel)
                 .ConfigureAwait(false)
-            : (step.Endpoint, await AskOneAsync(step.Endpoint, call.Cancel).ConfigureAwait(false));
+            : await AttemptAsync(call, step, AskOrCopyAsync).ConfigureAwait(false);
         if (responder != step.Endpoint)
         {
             Pool.Failed(call.Endpoints[step.Endpoint]);
             Pool.Prefer(responder);
-            call.Server = call.Endpoints[responder].Url;
-            call.Span?.SetServer(call.Server);
+            (call.Parent ?? call).Server = call.Endpoints[responder].Url;
+            call.Span?.SetServer(call.Endpoints[responder].Url);
         }
 
         return (responder, attempt, leader);
+
+        Task<Attempt<TResponse>> AskOrCopyAsync(int index, CancellationToken cancel) =>
+            index != step.Endpoint && call is { IsWrite: true, Stamp: not null }
+                ? CopyWriteAsync(index, cancel)
+                : AskOneAsync(index, cancel);
+
+        async Task<Attempt<TResponse>> CopyWriteAsync(int index, CancellationToken cancel) =>
+            !call.Endpoints[step.Endpoint].IsEtcd
+            && ChecksStamps(await SendInvalidStampAsync(call.Endpoints[index], step, cancel).ConfigureAwait(false))
+                ? await AskOneAsync(index, cancel).ConfigureAwait(false)
+                : Attempt<TResponse>.Failed(hadNoEffect: true, "a copy of the write might not be deduplicated");
 
         Task<Attempt<TResponse>> AskOneAsync(int index, CancellationToken cancel)
         {
@@ -386,12 +434,7 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     /// </exception>
     private async Task<bool> DeduplicatesAsync(Call call, FailoverStep step)
     {
-        var endpoint = call.Endpoints[step.Endpoint];
-        var invalid = new SessionStamp("0", 0);
-        var probe = await Login.AttemptAsync(endpoint, step.Limit, isLocal: false, (token, left) =>
-            endpoint.CallUnaryAsync(EtcdMethods.Txn, OpeningBody, invalid, token, left, _ => { }, call.Cancel),
-            call.Cancel)
-            .ConfigureAwait(false);
+        var probe = await SendInvalidStampAsync(call.Endpoints[step.Endpoint], step, call.Cancel).ConfigureAwait(false);
         if (probe.Outcome is not AttemptOutcome.Answered)
         {
             Failed(call, step.Endpoint, probe with { Outcome = AttemptOutcome.NoEffect });
@@ -399,10 +442,18 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         }
 
         Pool.Prefer(step.Endpoint);
-        return probe.Problem.StartsWith(KvorumMetadata.Session, StringComparison.Ordinal)
+        return ChecksStamps(probe)
             ? true
             : throw call.Unknown(probe.Response is null ? Refusal(probe.Code, probe.Problem) : null);
     }
+
+    private Task<Attempt<Protocol.Etcd.TxnResponse>> SendInvalidStampAsync(
+        Endpoint endpoint, FailoverStep step, CancellationToken cancel) =>
+        Login.AttemptAsync(endpoint, step.Limit, isLocal: false, (token, left) =>
+            endpoint.CallUnaryAsync(EtcdMethods.Txn, OpeningBody, new("0", 0), token, left, _ => { }, cancel), cancel);
+
+    private static bool ChecksStamps(Attempt<Protocol.Etcd.TxnResponse> probe) =>
+        probe.Problem.StartsWith(KvorumMetadata.Session, StringComparison.Ordinal);
 
     /// <summary>
     /// Returns the timeout of an attempt. If the server is etcd, a write gets all of the call's remaining time: etcd
@@ -478,101 +529,5 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
             // out on this endpoint, and never try the others.
             Pool.Prefer(endpoint + 1);
         }
-    }
-
-    /// <summary>The state of one call across its attempts.</summary>
-    private sealed class Call(string name, bool isWrite, CallClock clock, CancellationToken cancel)
-    {
-        private (string? Text, FailureCauses Causes)[] _problems = [];
-
-        public Endpoint[] Endpoints { get; private set; } = [];
-
-        public string Name => name;
-
-        public bool IsWrite => isWrite;
-
-        /// <summary>Whether one node can serve the call without a quorum.</summary>
-        public bool IsLocal { get; init; }
-
-        /// <summary>
-        /// Whether the response's revision must be at least as high as any that was seen before the call began.
-        /// </summary>
-        public bool IsLinearizable { get; init; }
-
-        public bool NeedsQuorum => isWrite || IsLinearizable || Stamp is not null;
-
-        public Activity? Span { get; init; }
-
-        /// <summary>
-        /// If this call opens a client session on behalf of a write, the write's call; otherwise null.
-        /// </summary>
-        public Call? Parent { get; init; }
-
-        /// <summary>The endpoint of the last attempt.</summary>
-        public Uri? Server { get; set; }
-
-        public CallClock Clock => clock;
-
-        /// <summary>
-        /// Whether an unresponsive endpoint has used up the call's time, so that no further endpoint is tried.
-        /// </summary>
-        public bool IsOver { get; set; }
-
-        public CancellationToken Cancel => cancel;
-
-        /// <summary>
-        /// The session id and sequence number with which the cluster deduplicates retries; null for an idempotent call.
-        /// </summary>
-        public SessionStamp? Stamp { get; set; }
-
-        public Failover Failover { get; private set; } = new(1, clock.Limit);
-
-        public void Begin(Endpoint[] endpoints, int preferred)
-        {
-            Endpoints = endpoints;
-            _problems = new (string?, FailureCauses)[endpoints.Length];
-            Failover = new Failover(endpoints.Length, clock.Limit, preferred % endpoints.Length);
-        }
-
-        public void Failed(int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes, bool isTimedOut)
-        {
-            // Keep an earlier NotANode cause if this failure has no known cause: a server that is not a Kvorum node may
-            // simply drop the connection.
-            var known = _problems[endpoint].Causes;
-            var isKnown = known is FailureCauses.NotANode && causes is FailureCauses.None;
-
-            // If this attempt timed out, keep an earlier failure cause that is likely to persist, because it is more
-            // informative. The attempt may have timed out just before the same error would have arrived again,
-            // especially as a node delays its response when it refuses requests repeatedly.
-            var isLasting = known is FailureCauses.QuotaExceeded or FailureCauses.NotANode
-                or FailureCauses.UntrustedIssuer or FailureCauses.NodeDidNotStart;
-            if (!(isTimedOut && isLasting))
-            {
-                _problems[endpoint] = (problem, isKnown ? FailureCauses.NotANode : causes);
-            }
-
-            Failover.Ended(outcome, isWrite);
-        }
-
-        public KvorumClientException GaveUp() => Failover.MayBeApplied
-            ? Unknown()
-            : Unavailable("No endpoint could serve the request in time; nothing was changed.");
-
-        public KvorumUnavailableException Unavailable(string message) =>
-            new($"{message}{Problems()}") { Causes = Causes() };
-
-        public KvorumOutcomeUnknownException Unknown(Exception? refusal = null) => new(
-            "The outcome is unknown: the write may have been applied, or may still be. Retry only if repeating it is "
-                + $"harmless.{Problems()}"
-                + (refusal is KvorumRefusedException retry ? $" A retry was refused: {retry.Reason}." : ""),
-            refusal)
-        { Causes = Causes() };
-
-        private FailureCauses Causes() => _problems.Aggregate(FailureCauses.None, (all, one) => all | one.Causes);
-
-        private string Problems() => string.Concat(
-            Endpoints.Zip(_problems, (endpoint, problem) => problem.Text is null
-                ? ""
-                : $" {endpoint.Name}: {problem.Text.TrimEnd('.')}."));
     }
 }

@@ -25,7 +25,7 @@ internal sealed class WatchStream : IDisposable
         _onData = endpoint.OnLargeData + options.OnData;
         _metadata = options.IsIdleConsumer ? (KvorumMetadata.IdleConsumer, "true") : null;
         _cancel = cancel;
-        _end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        _end = CancellationTokenSource.CreateLinkedTokenSource(cancel, endpoint.Liveness.Abandoned);
     }
 
     public bool IsOpen => _reader is not null;
@@ -66,15 +66,23 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <exception cref="GrpcException">The stream has ended.</exception>
-    public ValueTask<V3.WatchResponse> ReadAsync()
+    /// <exception cref="TimeoutException">A call has found the node silent.</exception>
+    public async ValueTask<V3.WatchResponse> ReadAsync()
     {
         if (_first is { } first)
         {
             _first = null;
-            return ValueTask.FromResult(first);
+            return first;
         }
 
-        return ReadAsync(_reader!, _end.Token); // Callers read only from an open stream.
+        try
+        {
+            return await ReadAsync(_reader!, _end.Token).ConfigureAwait(false); // Callers read only an open stream.
+        }
+        catch (OperationCanceledException) when (!_cancel.IsCancellationRequested)
+        {
+            throw new TimeoutException("the node does not respond");
+        }
     }
 
     /// <summary>Requests a progress notification, unless another request is being sent.</summary>

@@ -71,8 +71,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         for (var failures = 0; ; failures++, index++)
         {
             ObjectDisposedException.ThrowIf(_invoker.Closing.IsCancellationRequested, typeof(KvorumClient));
-            var endpoints = await NextRoundAsync(failures, end.Token, cancellationToken).ConfigureAwait(false);
-            var endpoint = endpoints[index % endpoints.Length];
+            (index, var endpoint) = await ChooseAsync(index, failures, end.Token, cancellationToken)
+                .ConfigureAwait(false);
             using var stream = new WatchStream(endpoint, _invoker.Time, _options, end.Token);
 
             // Discard the fragments of a partly received revision, because the new stream sends that revision again in
@@ -96,8 +96,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// </summary>
     internal Task RequestProgressAsync() => _stream?.RequestProgressAsync() ?? Task.CompletedTask;
 
-    /// <summary>Returns the endpoints to try. If all of them have just failed, it waits briefly first.</summary>
-    private async Task<Endpoint[]> NextRoundAsync(int failures, CancellationToken cancel, CancellationToken caller)
+    /// <summary>Chooses the endpoint to try. If all of them have just failed, it waits briefly first.</summary>
+    private async Task<(int Index, Endpoint Endpoint)> ChooseAsync(
+        int next, int failures, CancellationToken cancel, CancellationToken caller)
     {
         try
         {
@@ -107,7 +108,10 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
                 await Task.Delay(RoundPause, _invoker.Time, cancel).ConfigureAwait(false);
             }
 
-            return endpoints;
+            var index = await SilenceProbe
+                .ChooseAsync(endpoints, next, isGrpc: true, _establishTimeout, _invoker.Time, cancel)
+                .ConfigureAwait(false);
+            return (index, endpoints[index]);
         }
         catch (OperationCanceledException e) when (e.Hides(caller))
         {

@@ -16,6 +16,9 @@ internal sealed class ClientOptions(bool logsIn = true)
     /// <summary>The timeout for discovering the members before a command starts.</summary>
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
 
+    /// <summary>How long that discovery waits for the other given endpoints, once one has listed the members.</summary>
+    private static readonly TimeSpan SurveyGrace = TimeSpan.FromMilliseconds(400);
+
     /// <summary>
     /// How long a command retries when every endpoint has a known problem, such as a refused connection. It does not
     /// apply if --timeout is given.
@@ -88,9 +91,10 @@ internal sealed class ClientOptions(bool logsIn = true)
     {
         var given = Endpoints(parsed);
         using var http = Open(parsed, given, SurveyTimeout);
-        var view = await ClusterView.AskAsync(http, given, SurveyTimeout, cancel).ConfigureAwait(false);
+        var view = await ClusterView.AskAsync(http, given, SurveyTimeout, cancel, SurveyGrace).ConfigureAwait(false);
         var found = view.Answered.Select(node => node.Endpoint).OfType<Uri>();
-        var options = Read(parsed, [.. given.Concat(found).DistinctBy(url => url.Authority)], Timeout(parsed));
+        var all = given.OrderByDescending(found.Contains).Concat(found);
+        var options = Read(parsed, [.. all.DistinctBy(url => url.Authority)], Timeout(parsed));
 
         // Use the client's short default connect timeout, so that streams fail over quickly from an unreachable node.
         return new(WithDiagnosis(parsed, options with { ConnectTimeout = null }));

@@ -35,13 +35,16 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
 
     /// <summary>Queries the endpoints, and then the other members of their cluster.</summary>
     /// <param name="timeout">The timeout of each request. Nodes are queried in parallel.</param>
+    /// <param name="grace">
+    /// How long to wait for the other given endpoints once one has listed the members; null for the whole timeout.
+    /// </param>
     /// <exception cref="KvorumRefusedException">No node that responded accepted the credentials.</exception>
     public static async Task<ClusterView> AskAsync(
-        KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout, CancellationToken cancel)
+        KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout, CancellationToken cancel,
+        TimeSpan? grace = null)
     {
         var survey = new Survey(client, timeout, cancel);
-        await survey.AskAsync(endpoints.Select(endpoint => (new[] { endpoint }, (MemberReport?)null)))
-            .ConfigureAwait(false);
+        await survey.AskGivenAsync(endpoints, grace ?? Timeout.InfiniteTimeSpan).ConfigureAwait(false);
         for (var round = 1; round < RoundsMax; round++)
         {
             var unknown = survey.TakeUnknown();
@@ -63,32 +66,40 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
         private int _givenCount;
         private volatile KvorumRefusedException? _refusal;
 
-        public async Task AskAsync(IEnumerable<(Uri[] Urls, MemberReport? Member)> wanted)
+        public async Task AskGivenAsync(IEnumerable<Uri> endpoints, TimeSpan grace)
         {
-            var responses = await Task.WhenAll(wanted.Select(AskAsync)).ConfigureAwait(false);
-            foreach (var (report, members) in responses)
-            {
-                if (report.NodeId.Length > 0 && _nodes.Exists(node => node.NodeId == report.NodeId))
-                {
-                    continue; // Skip a node that was already reached through another URL.
-                }
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+            Add(await Task.WhenAll(endpoints.Select(AskOneAsync)).ConfigureAwait(false));
+            _givenCount = _nodes.Count;
 
-                _nodes.Add(report);
-                if (report.Problem is null && members is not null)
+            async Task<(NodeReport, MembersReport?)> AskOneAsync(Uri url)
+            {
+                try
                 {
-                    _memberships.Add((report, members));
+                    var response = await AskAsync(url, member: null, end.Token).ConfigureAwait(false);
+                    if (response.Members is not null)
+                    {
+                        end.CancelAfter(grace);
+                    }
+
+                    return response;
+                }
+                catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
+                {
+                    return (new NodeReport { Endpoint = url, Problem = "no response yet" }, null);
                 }
             }
-
-            _givenCount = _givenCount == 0 ? _nodes.Count : _givenCount;
         }
+
+        public async Task AskAsync(IEnumerable<(Uri[] Urls, MemberReport Member)> wanted) =>
+            Add(await Task.WhenAll(wanted.Select(AskAsync)).ConfigureAwait(false));
 
         /// <summary>
         /// Returns the members that have not been queried yet. Adds an error report for each one without a usable URL.
         /// </summary>
-        public List<(Uri[] Urls, MemberReport? Member)> TakeUnknown()
+        public List<(Uri[] Urls, MemberReport Member)> TakeUnknown()
         {
-            var unknown = new List<(Uri[], MemberReport?)>();
+            var unknown = new List<(Uri[], MemberReport)>();
             foreach (var member in (Membership()?.Members ?? []).OrderBy(member => member.Name, StringComparer.Ordinal))
             {
                 if (_nodes.Exists(node => node.NodeId == member.Id))
@@ -135,12 +146,27 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             return new ClusterView([.. _nodes.Take(_givenCount), .. found], Membership()) { GivenCount = _givenCount };
         }
 
-        private Task<(NodeReport Report, MembersReport? Members)> AskAsync((Uri[] Urls, MemberReport? Member) one) =>
-            one.Member is { } member
-                ? MemberUrls.AskAsync(
-                    client.Options, member, one.Urls, (url, stop) => AskAsync(url, member, stop),
-                    response => response.Report.Problem is null, cancel)
-                : AskAsync(one.Urls[0], member: null, cancel);
+        private void Add((NodeReport, MembersReport?)[] responses)
+        {
+            foreach (var (report, members) in responses)
+            {
+                if (report.NodeId.Length > 0 && _nodes.Exists(node => node.NodeId == report.NodeId))
+                {
+                    continue; // Skip a node that was already reached through another URL.
+                }
+
+                _nodes.Add(report);
+                if (report.Problem is null && members is not null)
+                {
+                    _memberships.Add((report, members));
+                }
+            }
+        }
+
+        private Task<(NodeReport Report, MembersReport? Members)> AskAsync((Uri[] Urls, MemberReport Member) one) =>
+            MemberUrls.AskAsync(
+                client.Options, one.Member, one.Urls, (url, stop) => AskAsync(url, one.Member, stop),
+                response => response.Report.Problem is null, cancel);
 
         private async Task<(NodeReport Report, MembersReport? Members)> AskAsync(
             Uri url, MemberReport? member, CancellationToken stop)

@@ -1,0 +1,80 @@
+using System.Diagnostics;
+using Kvorum.Client;
+
+namespace Kvorum.Benchmarks;
+
+/// <summary><c>silent-node [rounds]</c>: what a frozen leader costs the .NET client and the command line.</summary>
+internal static class SilentNodeScenario
+{
+    private static readonly string[] Commands = ["put k v", "get k", "append list 1", "member list", "lock l"];
+
+    public static async Task<int> RunAsync(Arguments arguments)
+    {
+        using var workspace = new Workspace("silent-node");
+        var nodes = workspace.StartCluster(Programs.Published, 3);
+        List<(string Row, double Milliseconds)> results = [];
+        for (var round = 0; round < arguments.Count(0, 30); round++)
+        {
+            Array.ForEach(nodes, node => node.WaitUntilHealthy());
+            Array.ForEach(nodes, node => Failover.WaitUntilConnected(node, peers: nodes.Length - 1));
+            var leader = nodes[Http.IndexOfLeader(nodes.Select(node => node.Url))];
+            StoreNode[] others = [.. nodes.Where(node => node != leader)];
+            results.AddRange(await FreezeAsync(leader, others));
+            var command = Commands[round % Commands.Length];
+            var extra = Time(command, [leader, .. others]) - Time(command, [.. others]);
+            results.Add(($"`kvorum {command}`, extra", extra));
+            leader.Process.SetPaused(false);
+        }
+
+        Console.WriteLine("| | Median, ms | Highest, ms |\n|---|--:|--:|");
+        foreach (var row in results.GroupBy(result => result.Row, result => result.Milliseconds))
+        {
+            Console.WriteLine($"| {row.Key} | {row.Median():N0} | {row.Max():N0} |");
+        }
+
+        return 0;
+    }
+
+    /// <summary>Freezes the leader, and times one call of each kind. Each has its own client on the leader.</summary>
+    private static async Task<(string, double)[]> FreezeAsync(StoreNode leader, StoreNode[] others)
+    {
+        using var caller = new StoreCaller(others[0].Url);
+        List<KvorumClient> clients = [];
+        List<(string Row, Func<Task> Run)> calls = [("the election", () => Failover.WriteAsync(caller))];
+        foreach (var seconds in (int[])[5, 30])
+        {
+            var writer = Connect(seconds);
+            var reader = Connect(seconds);
+            var dictionary = await DistributedDictionary<int>.OpenAsync(Connect(seconds), $"d{seconds}");
+            calls.Add(($"put, `Timeout` of {seconds} s", () => writer.PutAsync("k", "v")));
+            calls.Add(($"read, {seconds} s", () => reader.GetAsync("k")));
+            calls.Add(($"dictionary write, {seconds} s", () => dictionary.SetAsync("k", 1)));
+        }
+
+        await Task.WhenAll(calls.Select(call => call.Run()));
+        var clock = Stopwatch.StartNew();
+        leader.Process.SetPaused(true);
+        await Task.Delay(10); // The signal must take effect before the calls arrive.
+        var times = await Task.WhenAll(calls.Select(async call =>
+        {
+            await call.Run();
+            return (call.Row, clock.Elapsed.TotalMilliseconds);
+        }));
+        clients.ForEach(client => client.Dispose());
+        return times;
+
+        KvorumClient Connect(int seconds)
+        {
+            clients.Add(new KvorumClient($"Endpoints={StoreNode.Endpoints([leader, .. others])};Timeout={seconds}s"));
+            return clients[^1];
+        }
+    }
+
+    private static double Time(string command, StoreNode[] endpoints)
+    {
+        var clock = Stopwatch.StartNew();
+        var program = command.StartsWith("lock", StringComparison.Ordinal) ? " -- true" : "";
+        Programs.Run(Programs.Published, $"{command} --endpoints {StoreNode.Endpoints(endpoints)}{program}");
+        return clock.Elapsed.TotalMilliseconds;
+    }
+}

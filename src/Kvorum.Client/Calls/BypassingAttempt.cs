@@ -1,0 +1,113 @@
+using Kvorum.Protocol.Grpc;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// One attempt at a request that is safe to repeat. If <see cref="SilenceProbe"/> finds its endpoint silent, copies of
+/// the request go to the other endpoints, one at a time. The original keeps its whole time limit, and only a copy's
+/// success replaces its result. So a wrong suspicion cannot make the call fail.
+/// </summary>
+/// <param name="ask">Sends the request to the endpoint with this index.</param>
+internal sealed class BypassingAttempt<T>(
+    Endpoint[] endpoints, int first, Func<int, CancellationToken, Task<Attempt<T>>> ask, TimeProvider time)
+{
+    private readonly Liveness _liveness = endpoints[first].Liveness;
+    private long _signs;
+    private bool _wasSilent;
+
+    /// <summary>Whether a copy was sent whose outcome is unknown.</summary>
+    public bool MayBeApplied { get; private set; }
+
+    /// <returns>The result, and the endpoint that it came from.</returns>
+    public async Task<(int Endpoint, Attempt<T> Attempt)> RunAsync(CancellationToken cancel)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        _signs = _liveness.Signs;
+        var original = ask(first, end.Token);
+        await PauseAsync(original, SilenceProbe.Delay).ConfigureAwait(false);
+        if (original.IsCompleted)
+        {
+            return (first, await original.ConfigureAwait(false));
+        }
+
+        try
+        {
+            var result = await BypassAsync(original.MayBeAbandoned(), end.Token).ConfigureAwait(false)
+                ?? (first, await original.ConfigureAwait(false));
+            if (_wasSilent && _liveness.IsSilentSince(_signs))
+            {
+                _liveness.Abandon();
+            }
+
+            return result;
+        }
+        finally
+        {
+            await end.CancelAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <returns>The result of a successful copy; null if the original's result counts.</returns>
+    private async Task<(int, Attempt<T>)?> BypassAsync(Task<Attempt<T>> original, CancellationToken cancel)
+    {
+        var other = await WaitForSilenceAsync(original, cancel).ConfigureAwait(false);
+        _wasSilent = other is not null;
+        while (other is { } index && !original.IsCompleted && _liveness.IsSilentSince(_signs))
+        {
+            var copy = ask(index, cancel).MayBeAbandoned();
+            await Task.WhenAny(original, copy).ConfigureAwait(false);
+
+            // After a refusal of the original, wait for the copy, which may be the cause: "lease not found".
+            if (!copy.IsCompleted && !IsRefusal(await original.ConfigureAwait(false)))
+            {
+                MayBeApplied = true;
+                return null;
+            }
+
+            var attempt = await copy.ConfigureAwait(false);
+            if (attempt.Outcome is AttemptOutcome.Answered)
+            {
+                return IsRefusal(attempt) ? null : (index, attempt);
+            }
+
+            MayBeApplied |= attempt.Outcome is AttemptOutcome.Unknown;
+            other = Next(index) == first ? Next(first) : Next(index);
+            await PauseAsync(original, Failover.RoundPause).ConfigureAwait(false);
+        }
+
+        return null;
+    }
+
+    /// <returns>An endpoint that responds while the first does not; null if the original has ended.</returns>
+    private async Task<int?> WaitForSilenceAsync(Task original, CancellationToken cancel)
+    {
+        while (!original.IsCompleted)
+        {
+            if (_liveness.IsSilentSince(_signs))
+            {
+                var search = SilenceProbe
+                    .FindOtherAsync(endpoints, first, isGrpc: true, SilenceProbe.HeadStart, time, cancel)
+                    .MayBeAbandoned();
+                await Task.WhenAny(original, search).ConfigureAwait(false);
+                if (!original.IsCompleted && await search.ConfigureAwait(false) is { } other)
+                {
+                    return other;
+                }
+            }
+
+            _signs = _liveness.Signs;
+            await PauseAsync(original, SilenceProbe.Delay).ConfigureAwait(false);
+        }
+
+        return null;
+    }
+
+    private static bool IsRefusal(Attempt<T> attempt) => attempt.Outcome is AttemptOutcome.Answered
+        && (attempt.Code is not GrpcStatusCode.Ok || attempt.Problem.Length > 0);
+
+    private int Next(int index) => (index + 1) % endpoints.Length;
+
+    /// <summary>Waits for the given time, or until the original ends.</summary>
+    private async Task PauseAsync(Task original, TimeSpan pause) =>
+        await original.WaitAsync(pause, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+}

@@ -1,0 +1,50 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace Kvorum.Client;
+
+/// <summary>Tracks whether an endpoint shows signs of life. Thread-safe.</summary>
+/// <param name="check">Sends a health check over gRPC (true) or HTTP, and returns whether a node responded.</param>
+[SuppressMessage("Design", "CA1001", Justification = "The token source has no timer, and watches may outlive it.")]
+internal sealed class Liveness(Func<bool, Task<bool>> check)
+{
+    public static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(3);
+
+    private readonly object _lock = new();
+    private CancellationTokenSource _abandoned = new();
+    private Task<bool>? _check;
+    private long _signs;
+    private int _uploads;
+
+    /// <summary>The number of responses, and parts of large responses, that have arrived.</summary>
+    public long Signs => Volatile.Read(ref _signs);
+
+    /// <summary>Fires at the next <see cref="Abandon"/>.</summary>
+    public CancellationToken Abandoned => Volatile.Read(ref _abandoned).Token;
+
+    public void OnSign() => Interlocked.Increment(ref _signs);
+
+    public void AddUploads(int count) => Interlocked.Add(ref _uploads, count);
+
+    /// <summary>A large upload excuses silence, because on a thin link other requests wait behind it.</summary>
+    /// <param name="signs">An earlier value of <see cref="Signs"/>.</param>
+    public bool IsSilentSince(long signs) => Signs == signs && Volatile.Read(ref _uploads) == 0;
+
+    /// <summary>Sends a health check, or joins the one that is under way.</summary>
+    public Task<bool> CheckAsync(bool isGrpc)
+    {
+        lock (_lock)
+        {
+            if (_check is not { IsCompleted: false })
+            {
+                // Calls share the check, so it must not belong to the trace of one of them.
+                using var flow = ExecutionContext.SuppressFlow();
+                _check = Task.Run(() => check(isGrpc)).MayBeAbandoned();
+            }
+
+            return _check;
+        }
+    }
+
+    /// <summary>Makes the endpoint's present watches resume on another one.</summary>
+    public void Abandon() => _ = Interlocked.Exchange(ref _abandoned, new()).CancelAsync().MayBeAbandoned();
+}

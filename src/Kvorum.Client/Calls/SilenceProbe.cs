@@ -1,0 +1,70 @@
+namespace Kvorum.Client;
+
+/// <summary>
+/// Tells a silent node from a slow request, by health checks. A node counts as silent only if another one responds
+/// although it was asked later. A slow link or a busy client delays both.
+/// </summary>
+internal static class SilenceProbe
+{
+    /// <summary>How long an endpoint may send nothing to a waiting call before it gets a health check.</summary>
+    public static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>How much later the other endpoints get theirs.</summary>
+    public static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>
+    /// Chooses the endpoint for a request that is sent to only one at a time. That is <paramref name="first"/>, unless
+    /// it has never responded and proves silent within half of the timeout.
+    /// </summary>
+    /// <param name="isGrpc">Which protocol the request uses. The check opens the connection that it needs.</param>
+    public static async ValueTask<int> ChooseAsync(
+        Endpoint[] endpoints, int first, bool isGrpc, TimeSpan timeout, TimeProvider time, CancellationToken cancel)
+    {
+        first %= endpoints.Length;
+        if (endpoints.Length == 1 || endpoints[first].Liveness.Signs > 0)
+        {
+            return first;
+        }
+
+        var search = FindOtherAsync(endpoints, first, isGrpc, Delay + HeadStart, time, cancel).MayBeAbandoned();
+        var limit = timeout / 2 < Liveness.CheckTimeout ? timeout / 2 : Liveness.CheckTimeout;
+        await ((Task)search).WaitAsync(limit, time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancel.ThrowIfCancellationRequested();
+        return search.IsCompletedSuccessfully ? await search.ConfigureAwait(false) ?? first : first;
+    }
+
+    /// <summary>Checks one endpoint, and after its head start all others.</summary>
+    /// <returns>The first other endpoint to respond; null if none does while the suspect is silent.</returns>
+    public static async Task<int?> FindOtherAsync(
+        Endpoint[] endpoints, int suspect, bool isGrpc, TimeSpan headStart, TimeProvider time, CancellationToken cancel)
+    {
+        var liveness = endpoints[suspect].Liveness;
+        var signs = liveness.Signs;
+        Task own = liveness.CheckAsync(isGrpc);
+        await own.WaitAsync(headStart, time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancel.ThrowIfCancellationRequested();
+        var others = Enumerable.Range(0, IsSilent() ? endpoints.Length : 0).Where(index => index != suspect)
+            .Select(index => (Index: index, Check: endpoints[index].Liveness.CheckAsync(isGrpc))).ToList();
+        while (others.Count > 0)
+        {
+            var done = await Task.WhenAny([own, .. others.Select(other => other.Check)]).WaitAsync(cancel)
+                .ConfigureAwait(false);
+            if (!IsSilent())
+            {
+                break;
+            }
+
+            var other = others.Find(one => one.Check == done);
+            if (await other.Check.ConfigureAwait(false))
+            {
+                return other.Index;
+            }
+
+            others.Remove(other);
+        }
+
+        return null;
+
+        bool IsSilent() => !own.IsCompleted && liveness.IsSilentSince(signs);
+    }
+}

@@ -1,0 +1,147 @@
+namespace Kvorum.Client.Tests;
+
+/// <summary>Timeouts and pings take an hour here, so only the client's suspicion can move a call.</summary>
+[Collection(ClusterCollection.Name)]
+public sealed class BypassTests : IDisposable
+{
+    private readonly string _key = $"bypass-{Guid.NewGuid():N}";
+    private readonly ClusterFixture _nodes;
+    private readonly FrozenLink _first;
+    private readonly FrozenLink _second;
+    private readonly KvorumClient _client;
+
+    public BypassTests(ClusterFixture nodes)
+    {
+        _nodes = nodes;
+        _first = new FrozenLink(nodes.Cluster.Nodes[0].ClientUrl);
+        _second = new FrozenLink(nodes.Cluster.Nodes[1].ClientUrl);
+        _client = new KvorumClient(new KvorumClientOptions
+        {
+            Endpoints = [_first.Url, _second.Url],
+            Timeout = TimeSpan.FromHours(1),
+            PingInterval = TimeSpan.FromHours(1),
+        });
+    }
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        _first.Dispose();
+        _second.Dispose();
+    }
+
+    [Fact]
+    public async Task A_call_on_a_slow_node_succeeds_although_its_copy_hangs()
+    {
+        await OnFirstAsync(() => _client.PutAsync(_key, "before"));
+        _first.Freeze();
+        var value = new string('v', 5_000);
+        var copied = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _second.OnCarried = bytes =>
+        {
+            if (bytes >= value.Length / 2)
+            {
+                _second.DropResponses();
+                copied.TrySetResult();
+            }
+        };
+
+        var put = _client.PutAsync(_key, value);
+        await copied.Task.WaitAsync(Wait.Usual);
+        _first.Thaw();
+
+        await put.WaitAsync(Wait.Usual);
+        Assert.Equal(2, (await _nodes.Client.GetAsync(_key))?.Version);
+    }
+
+    [Theory]
+    [InlineData("role")]
+    [InlineData("HTTP write")]
+    public async Task A_call_that_cannot_be_repeated_is_neither_copied_nor_cancelled(string kind)
+    {
+        await OnFirstAsync(() => _client.PutAsync(_key, "before"));
+        _first.Freeze();
+        var put = RestRequest.Write(HttpMethod.Put, $"/v1/kv/{_key}", "after") with { IsSentOnce = true };
+        var call = kind is "role" ? _client.Auth.AddRoleAsync(_key) : _client.SendAsync(put, default);
+
+        await _client.GetAsync(_key).WaitAsync(Wait.Usual);
+        Assert.False(call.IsCompleted);
+        _first.Thaw();
+
+        await call.WaitAsync(Wait.Usual);
+    }
+
+    [Fact]
+    public void An_upload_or_any_response_excuses_an_endpoint()
+    {
+        var liveness = new Liveness(_ => Task.FromResult(true));
+        liveness.AddUploads(1);
+        Assert.False(liveness.IsSilentSince(0));
+        liveness.AddUploads(-1);
+        Assert.True(liveness.IsSilentSince(0));
+        liveness.OnSign();
+        Assert.False(liveness.IsSilentSince(0));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_write_passes_a_silent_node_and_is_applied_once(bool requestsArrive)
+    {
+        await OnFirstAsync(() => _client.PutAsync(_key, "before"));
+        (requestsArrive ? (Action)_first.DropResponses : _first.Freeze)();
+
+        await _client.PutAsync(_key, "after").WaitAsync(Wait.Usual);
+
+        Assert.Equal(2, (await _nodes.Client.GetAsync(_key))?.Version);
+    }
+
+    [Fact]
+    public async Task A_watch_follows_a_call_away_from_a_silent_node()
+    {
+        var watcher = _client.Watch(KeyRange.Prefix(_key));
+        Task<KeyChanges> change = null!; // The next statement sets it.
+        await OnFirstAsync(() =>
+        {
+            change = watcher.FirstAsync().AsTask();
+            return Wait.UntilAsync("the watch", Wait.Usual, () => watcher.IsConnected);
+        });
+        _first.Freeze();
+
+        var revision = await _client.PutAsync(_key, "after").WaitAsync(Wait.Usual);
+
+        Assert.Equal(revision, (await change.WaitAsync(Wait.Usual)).Revision);
+    }
+
+    [Theory]
+    [InlineData("read")]
+    [InlineData("lease")]
+    [InlineData("HTTP read")]
+    [InlineData("HTTP write")]
+    [InlineData("role")]
+    [InlineData("backup")]
+    public async Task A_first_call_passes_a_silent_endpoint(string kind)
+    {
+        _first.Freeze();
+        var call = kind switch
+        {
+            "read" => _client.GetAsync(_key),
+            "lease" => _client.GrantLeaseAsync(TimeSpan.FromSeconds(5)),
+            "HTTP read" => _client.Quotas.ListAsync(),
+            "HTTP write" => _client.SendAsync(RestRequest.Write(HttpMethod.Put, $"/v1/kv/{_key}", "v"), default),
+            "role" => _client.Auth.AddRoleAsync(_key),
+            _ => _client.SaveSnapshotAsync(Stream.Null),
+        };
+
+        await call.WaitAsync(Wait.Usual);
+        Assert.NotEqual(0, _first.Accepted);
+    }
+
+    /// <summary>Keeps the client on the first endpoint, however slow the machine is.</summary>
+    private async Task OnFirstAsync(Func<Task> call)
+    {
+        _second.Freeze();
+        await call();
+        _second.Reset();
+    }
+}
