@@ -55,7 +55,8 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
         """ + (releases.Contains("0.3") ? $"quota True 1\nalarms 0\nin-process {run}\n" : "")
         + (releases.Contains("0.4") ? $"attempt 1 of 1\nletter order True order\ntokens again {run} False\n" : "")
         + (releases.Contains("0.4") ? $"set {run == 1} 1\n" : "")
-        + (releases.Contains("0.5") ? $"disposal True 1\noffers {run}\n" : "");
+        + (releases.Contains("0.5") ? $"disposal True 1\noffers {run}\n" : "")
+        + (releases.Contains("0.6") ? "worker sweep 1\nleft protected\n" : "");
 
     private void ReplaceLibraries(string output)
     {
