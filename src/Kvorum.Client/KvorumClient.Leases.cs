@@ -32,7 +32,10 @@ public sealed partial class KvorumClient
         _leases.GrantFixedAsync(ClientLeases.DrawId(), ttl, options, cancel);
 
     /// <summary>Renews any lease once, including one that another client granted.</summary>
-    /// <returns>The lease's new time to live; null if it does not exist.</returns>
+    /// <returns>
+    /// The lease's new time to live; null if it does not exist. If etcd's <c>grpc-proxy</c> fails to renew the lease,
+    /// it reports the remaining time instead.
+    /// </returns>
     public async Task<TimeSpan?> RenewLeaseAsync(
         long id, CallOptions? options = null, CancellationToken cancel = default)
     {

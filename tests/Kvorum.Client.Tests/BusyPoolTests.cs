@@ -49,7 +49,7 @@ public sealed class BusyPoolTests
         GC.KeepAlive(handle);
     }
 
-    private static void WhileThePoolIsBlocked(Action action)
+    internal static void WhileThePoolIsBlocked(Action action)
     {
         var gate = new object();
         Task[] blocked;

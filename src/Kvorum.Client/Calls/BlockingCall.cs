@@ -36,13 +36,13 @@ internal static class BlockingCall
     }
 
     /// <param name="limit">The timeout for connecting, and for each read and write.</param>
-    /// <returns>The responses that came before the server ended the call.</returns>
+    /// <returns>One response for each request, or fewer if the server ended the call first.</returns>
     /// <exception cref="IOException">The connection failed, or a response is malformed.</exception>
     /// <exception cref="SocketException">There is no connection.</exception>
     /// <exception cref="System.Security.Authentication.AuthenticationException">TLS failed.</exception>
     public static List<TResponse> Run<TResponse>(
         Endpoint endpoint, SslClientAuthenticationOptions? tls, GrpcMethod<TResponse> method,
-        IEnumerable<IMessage> requests, string? authorization, TimeSpan limit)
+        IReadOnlyList<IMessage> requests, string? authorization, TimeSpan limit)
         where TResponse : class, IMessage<TResponse>
     {
         var url = endpoint.Url;
@@ -57,13 +57,14 @@ internal static class BlockingCall
             .. Field(":authority", authority), .. Field("content-type", GrpcText.ContentType),
             .. Field("te", "trailers"), .. authorization is null ? [] : Field("authorization", authorization),
         ];
+        var flags = method.StaysOpen ? default : EndStream;
         stream.Write(
         [
             .. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(FrameType.Settings, 0, []),
             .. Frame(FrameType.Headers, EndHeaders, headers),
-            .. Frame(FrameType.Data, EndStream, [.. requests.SelectMany(MessageBody.Frame)]),
+            .. Frame(FrameType.Data, flags, [.. requests.SelectMany(MessageBody.Frame)]),
         ]);
-        return Parse(ReadBody(stream), method.Parser);
+        return ReadResponses(stream, method.Parser, method.StaysOpen ? requests.Count : int.MaxValue);
     }
 
     private static Socket Connect(Endpoint endpoint, TimeSpan limit)
@@ -128,9 +129,12 @@ internal static class BlockingCall
         };
     }
 
-    private static byte[] ReadBody(Stream stream)
+    /// <summary>Reads until the call ends, or until it has this many responses.</summary>
+    private static List<TResponse> ReadResponses<TResponse>(Stream stream, MessageParser<TResponse> parser, int count)
+        where TResponse : class, IMessage<TResponse>
     {
-        using var body = new MemoryStream();
+        List<TResponse> responses = [];
+        byte[] unparsed = [];
         var header = new byte[FrameHeaderBytes];
         var payload = new byte[FrameBytesMax];
         for (var bytesLeft = 8 * FrameBytesMax; bytesLeft > 0;)
@@ -146,25 +150,30 @@ internal static class BlockingCall
 
             stream.ReadExactly(payload, 0, length);
             bytesLeft -= FrameHeaderBytes + length;
-            body.Write(payload, 0, type is FrameType.Data ? length : 0);
+            if (type is FrameType.Data)
+            {
+                unparsed = Parse([.. unparsed, .. payload.AsSpan(0, length)], parser, responses);
+            }
+
             if (type is FrameType.Settings && (flags & Ack) == 0)
             {
                 stream.Write(Frame(FrameType.Settings, Ack, []));
             }
-            else if (type is FrameType.Reset
+            else if (responses.Count >= count || type is FrameType.Reset
                 || (type is FrameType.Data or FrameType.Headers && (flags & EndStream) != 0))
             {
-                return body.ToArray();
+                return responses;
             }
         }
 
         throw new IOException("the server closed the connection, or does not speak HTTP/2");
     }
 
-    private static List<TResponse> Parse<TResponse>(ReadOnlySpan<byte> body, MessageParser<TResponse> parser)
+    /// <summary>Adds the complete messages to the responses, and returns the remaining bytes.</summary>
+    private static byte[] Parse<TResponse>(
+        ReadOnlySpan<byte> body, MessageParser<TResponse> parser, List<TResponse> responses)
         where TResponse : class, IMessage<TResponse>
     {
-        List<TResponse> responses = [];
         while (body.Length >= GrpcFraming.HeaderBytes && body[0] == 0)
         {
             var length = BinaryPrimitives.ReadUInt32BigEndian(body[1..]);
@@ -177,7 +186,7 @@ internal static class BlockingCall
             body = body[(GrpcFraming.HeaderBytes + (int)length)..];
         }
 
-        return responses;
+        return body.ToArray();
     }
 
     /// <summary>Builds an HTTP/2 frame. SETTINGS use stream 0, and all other frames stream 1.</summary>

@@ -39,6 +39,10 @@ internal sealed class Endpoint : IDisposable
 
     private volatile bool _hasResponded;
     private volatile bool _isEtcd;
+
+    /// <summary>Whether the last gRPC response had a header that only Kvorum sends, and etcd's proxy drops.</summary>
+    private volatile bool _isKvorum;
+
     private long _receivedAt;
 
     /// <summary>
@@ -113,8 +117,9 @@ internal sealed class Endpoint : IDisposable
         Action<string> onLeader, CancellationToken cancel, CallClock? clock = null)
         where TResponse : class, IMessage<TResponse> => AttemptAsync(limit, clock, async (timeout, token) =>
         {
-            HttpContent content = body.Length > CallClock.PartBytes
-                ? new LargeBody(body, timeout.OnSending)
+            // A node also responds to a closed stream, which saves a round trip.
+            HttpContent content = method.StaysOpen && !_isKvorum ? new MessageBody(body)
+                : body.Length > CallClock.PartBytes ? new LargeBody(body, timeout.OnSending)
                 : new ByteArrayContent(body);
             using var request = Request(method.Path, content);
             if (timeout.ForServer(body.Length) is { } allowed && !(_isEtcd && method.Path == EtcdMethods.Range.Path))
@@ -147,6 +152,7 @@ internal sealed class Endpoint : IDisposable
             var stream = await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false);
             var reader = new MessageReader<TResponse>(response, stream, method.Parser, timeout.OnReceiving);
             var responseMessage = await reader.ReadAsync(token).ConfigureAwait(false);
+            (content as MessageBody)?.End();
             while (await reader.ReadAsync(token).ConfigureAwait(false) is not null)
             {
                 // Read to the end of the stream, because the status follows the last message.
@@ -157,7 +163,9 @@ internal sealed class Endpoint : IDisposable
                 onLeader(leaders.First());
             }
 
-            return Classify(response, reader, responseMessage);
+            return method.StaysOpen && responseMessage is not null // The proxy ends even a served call with an error.
+                ? Attempt<TResponse>.Done(responseMessage) with { Hints = HistoryHints.Of(response) }
+                : Classify(response, reader, responseMessage);
         }, cancel, isUpload: body.Length > CallClock.PartBytes);
 
     /// <summary>
@@ -302,6 +310,7 @@ internal sealed class Endpoint : IDisposable
         authorization = _isEtcd && authorization == Login.Placeholder ? null : authorization;
         var response = await ExchangeAsync(request, authorization, cancel).ConfigureAwait(false);
         _isEtcd = !response.Headers.NonValidated.Contains("date");
+        _isKvorum = response.Headers.NonValidated.Contains(KvorumMetadata.Incarnations);
         _hasResponded = true;
         return response;
     }

@@ -46,7 +46,7 @@ internal static class EtcdMethods
         new(LeaseService, "LeaseRevoke", LeaseRevokeResponse.Parser);
 
     public static readonly GrpcMethod<LeaseKeepAliveResponse> LeaseKeepAlive =
-        new(LeaseService, "LeaseKeepAlive", LeaseKeepAliveResponse.Parser);
+        new(LeaseService, "LeaseKeepAlive", LeaseKeepAliveResponse.Parser) { StaysOpen = true };
 
     public static readonly GrpcMethod<LeaseTimeToLiveResponse> LeaseTimeToLive =
         new(LeaseService, "LeaseTimeToLive", LeaseTimeToLiveResponse.Parser);

@@ -16,4 +16,10 @@ internal sealed record GrpcMethod<TResponse>(string Service, string Name, Messag
     /// <see cref="HedgedAttempt"/>.
     /// </summary>
     public bool IsHedged { get; init; }
+
+    /// <summary>
+    /// Whether the request stream must stay open until the responses have arrived. etcd's <c>grpc-proxy</c> drops the
+    /// pending responses of a stream that the client has closed.
+    /// </summary>
+    public bool StaysOpen { get; init; }
 }

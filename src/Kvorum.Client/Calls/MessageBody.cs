@@ -8,10 +8,16 @@ namespace Kvorum.Client;
 /// <summary>The request body of a streaming gRPC call.</summary>
 internal sealed class MessageBody : HttpContent
 {
+    private readonly ReadOnlyMemory<byte> _first;
     private readonly TaskCompletionSource<Stream> _stream = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _end = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public MessageBody() => Headers.TryAddWithoutValidation("Content-Type", GrpcText.ContentType);
+    /// <param name="first">Framed messages to send with the headers.</param>
+    public MessageBody(ReadOnlyMemory<byte> first = default)
+    {
+        _first = first;
+        Headers.TryAddWithoutValidation("Content-Type", GrpcText.ContentType);
+    }
 
     /// <summary>Encodes a message with its gRPC length prefix.</summary>
     public static byte[] Frame(IMessage message)
@@ -38,6 +44,7 @@ internal sealed class MessageBody : HttpContent
     protected override async Task SerializeToStreamAsync(
         Stream stream, TransportContext? context, CancellationToken cancellationToken)
     {
+        await stream.WriteAsync(_first, cancellationToken).ConfigureAwait(false);
         await stream.FlushAsync(cancellationToken).ConfigureAwait(false); // Flush to send the request headers at once.
         _stream.TrySetResult(stream);
         await _end.Task.WaitAsync(cancellationToken).ConfigureAwait(false);

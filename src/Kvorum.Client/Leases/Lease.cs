@@ -182,12 +182,23 @@ public sealed class Lease : IAsyncDisposable
 
     /// <summary>Records a confirmed renewal, unless a renewal that was sent later has already been confirmed.</summary>
     /// <param name="askedAt">The time at which the renewal request was sent.</param>
-    internal void OnRenewed(long askedAt)
+    /// <returns>
+    /// False if the response has less than the full time to live. etcd's <c>grpc-proxy</c> responds with the remaining
+    /// time if it could not renew the lease.
+    /// </returns>
+    internal bool TryRecordRenewal(long askedAt, long ttlSeconds)
     {
+        if (ttlSeconds < Ttl.TotalSeconds)
+        {
+            return false;
+        }
+
         for (var known = Volatile.Read(ref _renewedAt); known < askedAt; known = Volatile.Read(ref _renewedAt))
         {
             Interlocked.CompareExchange(ref _renewedAt, askedAt, known);
         }
+
+        return true;
     }
 
     private static TimeSpan Shorter(TimeSpan wait) => wait < WaitMax ? wait : WaitMax;
@@ -272,9 +283,9 @@ public sealed class Lease : IAsyncDisposable
                 return false;
             }
 
-            OnRenewed(asked);
+            var isRenewed = TryRecordRenewal(asked, response.TTL);
             _deadline.Change(Shorter(Left), Timeout.InfiniteTimeSpan);
-            return true;
+            return isRenewed;
         }
         catch (KvorumClientException e)
         {

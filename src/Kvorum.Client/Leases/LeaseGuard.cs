@@ -150,9 +150,11 @@ internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions op
     {
         var asked = invoker.Time.GetTimestamp();
         var sent = invoker.History.Now;
-        var requests = batch.Select(lease => new V3.LeaseKeepAliveRequest { ID = lease.Id });
+        var requests = batch.Select(lease => new V3.LeaseKeepAliveRequest { ID = lease.Id }).ToArray();
         var responses = BlockingCall.Run(endpoint, options.Tls, EtcdMethods.LeaseKeepAlive, requests, token, limit);
-        foreach (var (lease, response) in batch.Zip(responses).Where(pair => pair.First.Id == pair.Second.ID))
+
+        // Match by id, because etcd's grpc-proxy responds in any order.
+        foreach (var (lease, response) in batch.Join(responses, one => one.Id, one => one.ID, ValueTuple.Create))
         {
             if (response.Header is { } header)
             {
@@ -161,7 +163,7 @@ internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions op
 
             if (response.TTL > 0)
             {
-                lease.OnRenewed(asked);
+                lease.TryRecordRenewal(asked, response.TTL); // A lease that stays late is tried again.
             }
             else
             {
