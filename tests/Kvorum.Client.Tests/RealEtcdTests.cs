@@ -79,8 +79,11 @@ public sealed class RealEtcdTests
         using var etcd = await EtcdProcess.StartAsync();
         using var direct = new KvorumClient(Options(etcd.ClientUrl));
         using var link = new FrozenLink(etcd.ClientUrl);
-        using var client = new KvorumClient(Options($"{link.Url},{etcd.ClientUrl}"));
+        using var second = new FrozenLink(etcd.ClientUrl);
+        using var client = new KvorumClient(Options($"{link.Url},{second.Url}"));
+        second.Freeze(); // The client stays on the first link, however slow the machine is.
         await client.PutAsync("first", "");
+        second.Thaw();
 
         link.DropResponses();
         var put = client.PutAsync("once", "");

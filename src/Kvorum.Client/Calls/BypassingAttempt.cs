@@ -5,7 +5,7 @@ namespace Kvorum.Client;
 /// <summary>
 /// One attempt at a request that is safe to repeat. If <see cref="SilenceProbe"/> finds its endpoint silent, copies of
 /// the request go to the other endpoints, one at a time. The original keeps its whole time limit, and only a copy's
-/// success replaces its result. So a wrong suspicion cannot make the call fail.
+/// success replaces its result. So a wrong suspicion never costs the original its success.
 /// </summary>
 /// <param name="ask">Sends the request to the endpoint with this index.</param>
 internal sealed class BypassingAttempt<T>(
@@ -85,8 +85,8 @@ internal sealed class BypassingAttempt<T>(
         {
             if (_liveness.IsSilentSince(_signs))
             {
-                var search = SilenceProbe
-                    .FindOtherAsync(endpoints, first, isGrpc: true, SilenceProbe.HeadStart, time, cancel)
+                var probes = (HealthProbe.Grpc, HealthProbe.Grpc);
+                var search = SilenceProbe.FindOtherAsync(endpoints, first, probes, SilenceProbe.HeadStart, time, cancel)
                     .MayBeAbandoned();
                 await Task.WhenAny(original, search).ConfigureAwait(false);
                 if (!original.IsCompleted && await search.ConfigureAwait(false) is { } other)

@@ -266,26 +266,26 @@ internal sealed class Endpoint : IDisposable
     /// Sends a health check to find out whether the server is etcd, unless an earlier response has already shown that.
     /// </summary>
     private Task IdentifyAsync(CancellationToken cancel) =>
-        _hasResponded ? Task.CompletedTask : CheckHealthAsync(isGrpc: true, cancel);
+        _hasResponded ? Task.CompletedTask : CheckHealthAsync(HealthProbe.Grpc, cancel);
 
-    private async Task<bool> CheckHealthAsync(bool isGrpc, CancellationToken cancel)
+    private async Task<bool> CheckHealthAsync(HealthProbe probe, CancellationToken cancel)
     {
-        using var check = isGrpc
+        using var check = probe is HealthProbe.Grpc
             ? Request(EtcdMethods.HealthCheckPath, new ByteArrayContent(new byte[GrpcFraming.HeaderBytes]))
-            : RestRequest.Get("/livez").ToMessage(Url);
-        using var response = isGrpc
+            : RestRequest.Get(probe is HealthProbe.Ready ? "/readyz" : "/livez").ToMessage(Url);
+        using var response = probe is HealthProbe.Grpc
             ? await CallAsync(check, authorization: null, cancel).ConfigureAwait(false)
             : await ExchangeAsync(check, authorization: null, cancel).ConfigureAwait(false);
         await response.Content.CopyToAsync(Stream.Null, cancel).ConfigureAwait(false);
         return response.IsSuccessStatusCode;
     }
 
-    private async Task<bool> RespondsAsync(bool isGrpc)
+    private async Task<bool> RespondsAsync(HealthProbe probe)
     {
         using var timeout = new CancellationTokenSource(Liveness.CheckTimeout, _time);
         try
         {
-            return await CheckHealthAsync(isGrpc, timeout.Token).ConfigureAwait(false);
+            return await CheckHealthAsync(probe, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (
             e is HttpRequestException or IOException or OperationCanceledException or ObjectDisposedException)

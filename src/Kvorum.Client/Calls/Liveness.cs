@@ -3,15 +3,15 @@ using System.Diagnostics.CodeAnalysis;
 namespace Kvorum.Client;
 
 /// <summary>Tracks whether an endpoint shows signs of life. Thread-safe.</summary>
-/// <param name="check">Sends a health check over gRPC (true) or HTTP, and returns whether a node responded.</param>
+/// <param name="check">Sends a health check, and returns whether it succeeded.</param>
 [SuppressMessage("Design", "CA1001", Justification = "The token source has no timer, and watches may outlive it.")]
-internal sealed class Liveness(Func<bool, Task<bool>> check)
+internal sealed class Liveness(Func<HealthProbe, Task<bool>> check)
 {
     public static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(3);
 
     private readonly object _lock = new();
+    private readonly Dictionary<HealthProbe, Task<bool>> _checks = [];
     private CancellationTokenSource _abandoned = new();
-    private Task<bool>? _check;
     private long _signs;
     private int _uploads;
 
@@ -30,18 +30,18 @@ internal sealed class Liveness(Func<bool, Task<bool>> check)
     public bool IsSilentSince(long signs) => Signs == signs && Volatile.Read(ref _uploads) == 0;
 
     /// <summary>Sends a health check, or joins the one that is under way.</summary>
-    public Task<bool> CheckAsync(bool isGrpc)
+    public Task<bool> CheckAsync(HealthProbe probe)
     {
         lock (_lock)
         {
-            if (_check is not { IsCompleted: false })
+            if (_checks.GetValueOrDefault(probe) is not { IsCompleted: false })
             {
                 // Calls share the check, so it must not belong to the trace of one of them.
                 using var flow = ExecutionContext.SuppressFlow();
-                _check = Task.Run(() => check(isGrpc)).MayBeAbandoned();
+                _checks[probe] = Task.Run(() => check(probe)).MayBeAbandoned();
             }
 
-            return _check;
+            return _checks[probe];
         }
     }
 

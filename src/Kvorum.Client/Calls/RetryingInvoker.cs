@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
 using Microsoft.Extensions.Logging;

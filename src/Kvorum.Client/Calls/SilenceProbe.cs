@@ -14,7 +14,8 @@ internal static class SilenceProbe
 
     /// <summary>
     /// Chooses the endpoint for a request that is sent to only one at a time. That is <paramref name="first"/>, unless
-    /// it has never responded and proves silent within half of the timeout.
+    /// it has never responded and proves silent within half of the timeout. Its replacement must be ready, because
+    /// a member that is outside its cluster would serve an outdated backup, or let a write time out.
     /// </summary>
     /// <param name="isGrpc">Which protocol the request uses. The check opens the connection that it needs.</param>
     public static async ValueTask<int> ChooseAsync(
@@ -26,7 +27,8 @@ internal static class SilenceProbe
             return first;
         }
 
-        var search = FindOtherAsync(endpoints, first, isGrpc, Delay + HeadStart, time, cancel).MayBeAbandoned();
+        var probes = (isGrpc ? HealthProbe.Grpc : HealthProbe.Http, HealthProbe.Ready);
+        var search = FindOtherAsync(endpoints, first, probes, Delay + HeadStart, time, cancel).MayBeAbandoned();
         var limit = timeout / 2 < Liveness.CheckTimeout ? timeout / 2 : Liveness.CheckTimeout;
         await ((Task)search).WaitAsync(limit, time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancel.ThrowIfCancellationRequested();
@@ -36,15 +38,16 @@ internal static class SilenceProbe
     /// <summary>Checks one endpoint, and after its head start all others.</summary>
     /// <returns>The first other endpoint to respond; null if none does while the suspect is silent.</returns>
     public static async Task<int?> FindOtherAsync(
-        Endpoint[] endpoints, int suspect, bool isGrpc, TimeSpan headStart, TimeProvider time, CancellationToken cancel)
+        Endpoint[] endpoints, int suspect, (HealthProbe Suspect, HealthProbe Others) probes, TimeSpan headStart,
+        TimeProvider time, CancellationToken cancel)
     {
         var liveness = endpoints[suspect].Liveness;
         var signs = liveness.Signs;
-        Task own = liveness.CheckAsync(isGrpc);
+        Task own = liveness.CheckAsync(probes.Suspect);
         await own.WaitAsync(headStart, time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancel.ThrowIfCancellationRequested();
         var others = Enumerable.Range(0, IsSilent() ? endpoints.Length : 0).Where(index => index != suspect)
-            .Select(index => (Index: index, Check: endpoints[index].Liveness.CheckAsync(isGrpc))).ToList();
+            .Select(index => (Index: index, Check: endpoints[index].Liveness.CheckAsync(probes.Others))).ToList();
         while (others.Count > 0)
         {
             var done = await Task.WhenAny([own, .. others.Select(other => other.Check)]).WaitAsync(cancel)

@@ -66,7 +66,7 @@ internal sealed class GrpcCall : ClientRequest
     /// <summary>The timeout that the client sent; null if it set none.</summary>
     public TimeSpan? ClientTimeout => _timeout;
 
-    /// <summary>Null for callers that are never sent on: those of the JSON gateway, and those in this process.</summary>
+    /// <summary>Null for callers that are never sent on: those of the JSON gateway or in this process.</summary>
     public (Referral Rules, GrpcMethod Method)? Referral { get; init; }
 
     public bool HasLeader => _context.Status.Leader is not null;

@@ -17,7 +17,10 @@ internal sealed class Referral(ServerContext context)
     /// <summary>If each of those attempts waits for 1/25 of the time that is left, they use 98% of it.</summary>
     private const int DeadlineShares = 25;
 
-    /// <summary>The wait for clients that retry without limit. It keeps them from retrying in a tight loop.</summary>
+    /// <summary>Up to a deadline of this many election timeouts, no wait needs to exceed one of them.</summary>
+    private const int UsualDeadlineTimeoutsMax = 60;
+
+    /// <summary>The wait of all other calls, which only keeps clients from retrying in a tight loop.</summary>
     private static readonly TimeSpan ShortWait = TimeSpan.FromMilliseconds(100);
 
     private readonly ConditionalWeakTable<OpenConnection, ReferredWatches> _watches = [];
@@ -31,7 +34,7 @@ internal sealed class Referral(ServerContext context)
     public static TimeSpan WaitOf(TimeSpan? deadline, bool isRead, ServerOptions options)
     {
         var left = deadline ?? (isRead ? TimeSpan.MaxValue : TimeSpan.Zero);
-        var longest = left > GoAttemptsMax / 2 * options.ElectionTimeout
+        var longest = left > UsualDeadlineTimeoutsMax * options.ElectionTimeout
             ? options.RequestTimeout
             : options.ElectionTimeout;
         var shortest = deadline is null ? options.RequestTimeout / GoAttemptsMax : TimeSpan.Zero;
@@ -106,7 +109,7 @@ internal sealed class Referral(ServerContext context)
 
     private async Task WaitOrReferAsync(GrpcMethod method, GrpcCall call)
     {
-        var wait = call.IsGoClient && !method.IsStreaming
+        var wait = call.IsGoClient && !method.IsStreaming && !Gate.IsSuspended
             ? WaitOf(call.ClientTimeout, isRead: method.Name is "Range", context.Options)
             : ShortWait;
         var start = context.Time.GetTimestamp();

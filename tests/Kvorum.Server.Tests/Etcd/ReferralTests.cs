@@ -16,6 +16,7 @@ public sealed class ReferralTests
     private static readonly (GrpcStatusCode, string) NoLeader = (GrpcStatusCode.Unavailable, EtcdErrors.NoLeaderText);
     private static readonly (GrpcStatusCode, string) Retry = (GrpcStatusCode.Unavailable, EtcdErrors.RetryWriteText);
     private static readonly V3.PutRequest Put = new() { Key = EtcdClient.Bytes("k") };
+    private static readonly V3.RequestOp PutStep = new() { RequestPut = Put };
     private static readonly V3.RangeRequest LocalRead = new() { Key = Put.Key, Serializable = true };
 
     [Theory]
@@ -80,9 +81,10 @@ public sealed class ReferralTests
         await KeepsOtherCallersErrorsAsync(cluster, survivor);
 
         Assert.Equal(Retry, await EtcdClient.FailureOfAsync(client.PutAsync(Put, Go)));
+        Assert.Equal(Retry, await EtcdClient.FailureOfAsync(client.TxnAsync(new() { Success = { PutStep } }, Go)));
         for (var i = 0; i < Referral.WatchesInARowMax; i++)
         {
-            using var referred = await WatchAsync(client, Go);
+            using var referred = await client.WatchAsync(Go);
             await EndsResumablyAsync(referred);
         }
 

@@ -18,8 +18,8 @@ internal abstract class Application : IDisposable
 
     public abstract Task<string?> GetAsync(string key, bool isLocal);
 
-    /// <returns>Whether the watch has reported the key. It throws if the watch has failed.</returns>
-    public abstract Func<bool> Watch(string key);
+    /// <returns>Whether the watch has reported a value. It throws if the watch has failed.</returns>
+    public abstract Func<string, bool> Watch(string key);
 
     /// <returns>Whether the holder still believes that it has the lock.</returns>
     public abstract Task<Func<bool>> LockAsync(string name);
@@ -46,10 +46,22 @@ internal sealed class LibraryApplication(Trio trio) : Application
         return (await Connect().GetAsync(key, new ReadOptions { Consistency = consistency }))?.Text;
     }
 
-    public override Func<bool> Watch(string key)
+    public override Func<string, bool> Watch(string key)
     {
-        var first = Connect().Watch(KeyRange.Prefix(key)).FirstAsync().AsTask();
-        return () => first.IsCompleted && first.Result.Changes.Count > 0;
+        string? last = null;
+        var watcher = Connect().Watch(KeyRange.Of(key));
+        var following = Task.Run(async () =>
+        {
+            await foreach (var batch in watcher)
+            {
+                Volatile.Write(ref last, batch.Changes[^1].Current.Text);
+            }
+        });
+        return value =>
+        {
+            Assert.False(following.IsCompleted, $"The watch of {key} has ended: {following.Exception}");
+            return Volatile.Read(ref last) == value;
+        };
     }
 
     public override async Task<Func<bool>> LockAsync(string name)
@@ -82,10 +94,10 @@ internal sealed class CommandApplication(Trio trio, bool isEtcdctl) : Applicatio
         return get.Output.TrimEnd().Split('\n')[^1];
     }
 
-    public override Func<bool> Watch(string key)
+    public override Func<string, bool> Watch(string key)
     {
         var watch = Start("watch", key);
-        return () => Prints(watch, key);
+        return value => Prints(watch, value);
     }
 
     public override async Task<Func<bool>> LockAsync(string name)

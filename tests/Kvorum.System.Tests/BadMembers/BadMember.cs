@@ -50,6 +50,13 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
             await t.Deployment.KvorumAsync("lab", "isolate", t.Bad.Name);
             await t.Bad.RestartAsync();
             await t.RefusesAsync("no leader since it started");
+
+            // It could be the only survivor, so it must still serve a login and a local read.
+            string[] alone = [$"--endpoints={t.Bad.ClientUrl}", "--dial-timeout=25s", "--command-timeout=25s"];
+            var read = await Deployment.RunAsync(
+                Tool.OfEtcd35("etcdctl"),
+                ["get", Trio.HistoryKey, "--consistency=s", .. alone, .. t.Deployment.Credentials.CommandFlags()]);
+            Assert.Contains(Trio.History, read.Output);
         })
         { Flags = ["--lab"] },
 

@@ -13,7 +13,7 @@ namespace Kvorum.SystemTests.BadMembers;
 [Trait("Leadership", "stable")]
 public sealed class BadMemberTests
 {
-    /// <summary>etcdctl picks one of three endpoints at random, so it misses one this often in 1 of 10^10 runs.</summary>
+    /// <summary>etcdctl picks its endpoint at random, so it needs several tries to reach a given one.</summary>
     private const int TriesMax = 60;
 
     private readonly List<(string Name, Func<bool> IsHeld)> _locks = [];
@@ -42,7 +42,12 @@ public sealed class BadMemberTests
         {
             await row.Form(trio);
             await trio.BeginAsync();
+            var earlier = library.Watch("app/earlier");
+            await SeesChangeAsync(trio, "app/earlier", earlier);
+            _locks.Add(("app/earlier-library", await library.LockAsync("app/earlier-library")));
+            _locks.Add(("app/earlier-kvorum", await kvorum.LockAsync("app/earlier-kvorum")));
             await row.Make(trio);
+            await SeesChangeAsync(trio, "app/earlier", earlier);
             await trio.Deployment.Workload.PauseAsync();
             await UseAsync(trio, library);
             await UseAsync(trio, kvorum);
@@ -66,6 +71,16 @@ public sealed class BadMemberTests
         Assert.Contains("etcdserver: no leader", failure?.Message);
     }
 
+    private static Task SeesChangeAsync(Trio trio, string key, Func<string, bool> hasReported)
+    {
+        var value = $"{Guid.NewGuid()}";
+        return Deployment.EventuallyAsync(() => $"an event of {key}", async () =>
+        {
+            await trio.Healthy.PutAsync(key, value);
+            return hasReported(value);
+        });
+    }
+
     private async Task UseAsync(Trio trio, Application application)
     {
         await UntilAskedAsync("write", "Put|Txn", async key =>
@@ -80,17 +95,7 @@ public sealed class BadMemberTests
         });
         await UntilAskedAsync("local", "Range", async _ =>
             Assert.Equal(Trio.History, await application.GetAsync(Trio.HistoryKey, isLocal: true)));
-
-        // 'kvorum watch' begins with a read, and then stays on the member that has served it.
-        await UntilAskedAsync("watch", "Watch|Range", key =>
-        {
-            var hasEvent = application.Watch(key);
-            return Deployment.EventuallyAsync(() => $"an event of {key}", async () =>
-            {
-                await trio.Healthy.PutAsync(key, "changed");
-                return hasEvent();
-            });
-        });
+        await UntilAskedAsync("watch", "Watch", key => SeesChangeAsync(trio, key, application.Watch(key)));
         await UntilAskedAsync("lock", "LeaseGrant|Txn", async name =>
         {
             _locks.Add((name, await application.LockAsync(name)));
@@ -100,6 +105,8 @@ public sealed class BadMemberTests
         // Every repetition must succeed.
         async Task UntilAskedAsync(string operation, string methods, Func<string, Task> run)
         {
+            // Kvorum's clients stay on the member that has served their login or their first read.
+            methods += application.Name is "etcdctl" ? "" : "|Authenticate|Range";
             var before = await trio.TimesAskedAsync(methods);
             for (var tries = 0; tries == 0 || await trio.TimesAskedAsync(methods) == before; tries++)
             {

@@ -88,11 +88,11 @@ internal sealed class Trio : IAsyncDisposable
         });
     }
 
-    /// <summary>How often the bad member was asked for a login, or for a method that matches the pattern.</summary>
+    /// <summary>How often the bad member was asked for a method that matches the pattern.</summary>
     public async Task<long> TimesAskedAsync(string methods) => _link?.Accepted ?? Regex
         .Matches(
             await _http.GetStringAsync(new Uri($"{Bad.ClientUrl}/metrics")),
-            $"\ngrpc_server_started_total.*grpc_method=\"(?:Authenticate|{methods})\".* (\\d+)")
+            $"\ngrpc_server_started_total.*grpc_method=\"(?:{methods})\".* (\\d+)")
         .Sum(match => long.Parse(match.Groups[1].Value, CultureInfo.InvariantCulture));
 
     public async ValueTask DisposeAsync()
