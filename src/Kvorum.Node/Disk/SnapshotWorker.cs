@@ -327,10 +327,19 @@ internal sealed class SnapshotWorker(
         }
         catch (SnapshotCorruptException e)
         {
-            // Move the corrupt file aside and request a new snapshot. Return an empty chunk, which makes Raft switch to
-            // the new snapshot once that is written.
-            Log.SnapshotDamaged(logger, e.Message);
-            files.Snapshots.SetAside(read.Snapshot);
+            if (e.IsUnreadable)
+            {
+                // The error may be temporary, and a restart needs this file until the new snapshot is durable.
+                Log.SnapshotUnreadable(logger, e.Message);
+                files.Snapshots.Withdraw(read.Snapshot);
+            }
+            else
+            {
+                Log.SnapshotDamaged(logger, e.Message);
+                files.Snapshots.SetAside(read.Snapshot);
+            }
+
+            // Return an empty chunk, which makes Raft switch to the new snapshot once that is written.
             RequestSnapshot();
             data = [];
         }

@@ -76,6 +76,9 @@ internal static partial class Log
     [LoggerMessage(1014, LogLevel.Error, "Moved a damaged snapshot file aside: {File}")]
     public static partial void SnapshotDamaged(ILogger logger, string file);
 
+    [LoggerMessage(1037, LogLevel.Error, "Could not read a snapshot file; taking a new snapshot. {Reason}")]
+    public static partial void SnapshotUnreadable(ILogger logger, string reason);
+
     [LoggerMessage(1015, LogLevel.Error,
         "The disk is full: cannot allocate the next log segment. Writes will be refused once the current segment "
         + "fills; free some space. {Reason}")]

@@ -82,7 +82,7 @@ internal static class SnapshotRange
         }
         catch (IOException e) when (DiskErrors.IsUnreadable(e))
         {
-            throw new SnapshotCorruptException(file.Path, offset, e.Message);
+            throw new SnapshotCorruptException(file.Path, offset, e.Message) { IsUnreadable = true };
         }
     }
 

@@ -145,7 +145,7 @@ public sealed class SnapshotReader : IDisposable
         }
         catch (IOException e) when (DiskErrors.IsUnreadable(e))
         {
-            throw Corrupt(e.Message);
+            throw new SnapshotCorruptException(_file.Path, offset, e.Message) { IsUnreadable = true };
         }
     }
 

@@ -118,7 +118,8 @@ public sealed class SnapshotStore
     /// snapshot was deleted. Any thread may call it.
     /// </summary>
     /// <exception cref="SnapshotCorruptException">
-    /// The snapshot is corrupt. The caller should pass it to <see cref="SetAside(SnapshotDescriptor)"/>.
+    /// The snapshot is corrupt. The caller should pass it to <see cref="SetAside(SnapshotDescriptor)"/>, or to
+    /// <see cref="Withdraw"/> if it is only unreadable.
     /// </exception>
     public byte[] ReadRaw(SnapshotDescriptor snapshot, ulong offset, int bytesMax)
     {
@@ -205,6 +206,20 @@ public sealed class SnapshotStore
     /// </summary>
     public void SetAside(SnapshotDescriptor snapshot)
     {
+        var hasName = !HoldsFiles(snapshot);
+        Withdraw(snapshot);
+        if (hasName)
+        {
+            SetAside(SnapshotFormat.NameOf(Group, snapshot.LastIncluded));
+        }
+    }
+
+    /// <summary>
+    /// Removes a snapshot from the available snapshots, but leaves its file until another snapshot replaces it. A
+    /// restart before then verifies the file, and uses it if it is intact.
+    /// </summary>
+    public void Withdraw(SnapshotDescriptor snapshot)
+    {
         if (HoldsFiles(snapshot))
         {
             DropFiles();
@@ -215,8 +230,6 @@ public sealed class SnapshotStore
         {
             _published = [.. _published.Where(other => other != snapshot)];
         }
-
-        SetAside(SnapshotFormat.NameOf(Group, snapshot.LastIncluded));
     }
 
     /// <summary>Deletes the partly or fully received snapshot.</summary>
@@ -435,4 +448,8 @@ public sealed class SnapshotStore
 
 /// <summary>A snapshot whose bytes do not match their checksums.</summary>
 public sealed class SnapshotCorruptException(string file, long offset, string what)
-    : IOException($"{file}: corrupt at byte {offset}: {what}.");
+    : IOException($"{file}: corrupt at byte {offset}: {what}.")
+{
+    /// <summary>Whether the device failed to read the bytes, in which case the file may still be intact.</summary>
+    public bool IsUnreadable { get; internal init; }
+}
