@@ -277,7 +277,10 @@ internal sealed class Endpoint : IDisposable
             ? await CallAsync(check, authorization: null, cancel).ConfigureAwait(false)
             : await ExchangeAsync(check, authorization: null, cancel).ConfigureAwait(false);
         await response.Content.CopyToAsync(Stream.Null, cancel).ConfigureAwait(false);
-        return response.IsSuccessStatusCode;
+
+        // etcd 3.4 has no /readyz.
+        return response.IsSuccessStatusCode
+            || (probe, response.StatusCode) is (HealthProbe.Ready, HttpStatusCode.NotFound);
     }
 
     private async Task<bool> RespondsAsync(HealthProbe probe)

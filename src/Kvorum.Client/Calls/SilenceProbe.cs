@@ -27,12 +27,28 @@ internal static class SilenceProbe
             return first;
         }
 
-        var probes = (isGrpc ? HealthProbe.Grpc : HealthProbe.Http, HealthProbe.Ready);
-        var search = FindOtherAsync(endpoints, first, probes, Delay + HeadStart, time, cancel).MayBeAbandoned();
+        var probe = isGrpc ? HealthProbe.Grpc : HealthProbe.Http;
+        var own = endpoints[first].Liveness.CheckAsync(probe);
         var limit = timeout / 2 < Liveness.CheckTimeout ? timeout / 2 : Liveness.CheckTimeout;
-        await ((Task)search).WaitAsync(limit, time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        cancel.ThrowIfCancellationRequested();
-        return search.IsCompletedSuccessfully ? await search.ConfigureAwait(false) ?? first : first;
+        using var late = new CancellationTokenSource(limit, time);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancel);
+        try
+        {
+            // Ask the others repeatedly, because none is ready during an election.
+            int? other = null;
+            for (var headStart = Delay + HeadStart; other is null && !own.IsCompleted; headStart = HeadStart)
+            {
+                other = await FindOtherAsync(endpoints, first, (probe, HealthProbe.Ready), headStart, time, end.Token)
+                    .ConfigureAwait(false);
+            }
+
+            return other ?? first;
+        }
+        catch (OperationCanceledException)
+        {
+            cancel.ThrowIfCancellationRequested();
+            return first;
+        }
     }
 
     /// <summary>Checks one endpoint, and after its head start all others.</summary>
