@@ -41,7 +41,9 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
         new("cut off", async t =>
         {
             await t.Deployment.KvorumAsync("lab", "isolate", t.Bad.Name);
-            await t.RefusesAsync("no leader");
+            await Deployment.EventuallyAsync(
+                () => "the loss of the leader",
+                async () => (await t.MetricsAsync()).Contains("\netcd_server_has_leader 0"));
         })
         { Flags = ["--lab"], FailsGoClients = true },
 

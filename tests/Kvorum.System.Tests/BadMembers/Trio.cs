@@ -88,10 +88,12 @@ internal sealed class Trio : IAsyncDisposable
         });
     }
 
+    public Task<string> MetricsAsync() => _http.GetStringAsync(new Uri($"{Bad.ClientUrl}/metrics"));
+
     /// <summary>How often the bad member was asked for a method that matches the pattern.</summary>
     public async Task<long> TimesAskedAsync(string methods) => _link?.Accepted ?? Regex
         .Matches(
-            await _http.GetStringAsync(new Uri($"{Bad.ClientUrl}/metrics")),
+            await MetricsAsync(),
             $"\ngrpc_server_started_total.*grpc_method=\"(?:{methods})\".* (\\d+)")
         .Sum(match => long.Parse(match.Groups[1].Value, CultureInfo.InvariantCulture));
 
