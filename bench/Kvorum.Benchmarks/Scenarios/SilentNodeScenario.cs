@@ -19,9 +19,10 @@ internal static class SilentNodeScenario
             Array.ForEach(nodes, node => Failover.WaitUntilConnected(node, peers: nodes.Length - 1));
             var leader = nodes[Http.IndexOfLeader(nodes.Select(node => node.Url))];
             StoreNode[] others = [.. nodes.Where(node => node != leader)];
-            results.AddRange(await FreezeAsync(leader, others));
             var command = Commands[round % Commands.Length];
-            var extra = Time(command, [leader, .. others]) - Time(command, [.. others]);
+            var usual = Time(command, [leader, .. others]);
+            results.AddRange(await FreezeAsync(leader, others));
+            var extra = Time(command, [leader, .. others]) - usual;
             results.Add(($"`kvorum {command}`, extra", extra));
             leader.Process.SetPaused(false);
         }
