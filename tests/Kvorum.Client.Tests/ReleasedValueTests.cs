@@ -225,7 +225,9 @@ public sealed class ReleasedValueTests
         {
             const BindingFlags Internal = BindingFlags.Instance | BindingFlags.NonPublic;
             var json = serializer.GetType().GetProperty("Json", Internal)?.GetValue(serializer);
-            var member = json?.GetType().GetMethod("WriteMember")?.Invoke(json, [new Box<T>(create()), true]);
+            var write = json?.GetType().GetMethod("WriteMember");
+            var optional = write?.GetParameters().Skip(2).Select(_ => Type.Missing) ?? [];
+            var member = write?.Invoke(json, [new Box<T>(create()), true, .. optional]);
             var bytes = member?.GetType().GetProperty("Bytes")?.GetValue(member);
             Assert.NotNull(bytes);
             return $"{bytes}";
