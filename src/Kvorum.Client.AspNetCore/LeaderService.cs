@@ -102,7 +102,8 @@ internal sealed class LeaderService(
         }
         finally
         {
-            // The instance resigns only after the service has stopped, so that two leaders never overlap.
+            // Resign only after the service has stopped. If its StopAsync timed out during the host's shutdown, wait
+            // one more TTL. A service that is still running when the instance resigns can overlap with the next leader.
             if (_mayStillRun && stop.IsCancellationRequested)
             {
                 _ = ResignAfterTtlAsync(leadership);

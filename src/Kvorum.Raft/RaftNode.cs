@@ -397,7 +397,7 @@ public sealed partial class RaftNode
 
         // An installed snapshot becomes durable before the log is reset to start after it. After a crash between the
         // two, the log ends before the snapshot or conflicts with it. Discard that log, which is safe because none of
-        // its entries beyond the snapshot was acknowledged.
+        // its entries beyond the snapshot was committed.
         if (recovered.Snapshot is { LastIncluded: var last } && last.Index >= log.Start.Index && !log.Contains(last))
         {
             log.Reset(last);

@@ -70,7 +70,8 @@ public sealed class TakenItem<T> : HeldLock
     /// effect only once, even if the item was taken several times.
     /// </summary>
     /// <exception cref="KvorumLockLostException">
-    /// The item returned to the queue, and another consumer may have it; nothing was changed.
+    /// This consumer no longer holds the item, and this call changed nothing. The item may have returned to the queue,
+    /// or an earlier call, such as one with an unknown outcome, may have completed it.
     /// </exception>
     public async Task CompleteAsync(IReadOnlyList<Step>? steps = null, CancellationToken cancel = default)
     {

@@ -44,8 +44,8 @@ public sealed class DistributedLock
     }
 
     /// <summary>
-    /// The default TTL of the lock's lease: 10 s. That is long enough to survive a leader election or a long process
-    /// pause.
+    /// The default TTL of the lock's lease: 10 s. That is long enough to survive a leader election, or a process
+    /// pause of up to about 6 s.
     /// </summary>
     public static TimeSpan DefaultTtl { get; } = TimeSpan.FromSeconds(10);
 
@@ -69,8 +69,9 @@ public sealed class DistributedLock
     /// </summary>
     /// <returns>The held lock, or null on timeout.</returns>
     /// <remarks>
-    /// The time limit applies even during a cluster outage, but each request to the cluster is allowed at least one
-    /// second. With a wait of zero, each request is limited by the client's timeout instead.
+    /// The time limit applies even during a cluster outage, but a short wait can overrun: the first request is allowed
+    /// at least 1.6 s, and each later one a second. The last check of a lock that is known to be held gets 250 ms. With
+    /// a wait of zero, each request is limited by the client's timeout instead.
     /// </remarks>
     /// <exception cref="KvorumUnavailableException">
     /// The time ran out while the cluster was unavailable. The lock is not held.

@@ -50,9 +50,10 @@ public sealed record KvorumClientOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>
-    /// If true, a collection throws <see cref="ArgumentException"/> when it is given a value in which any member would
+    /// If true, a collection throws <see cref="ArgumentException"/> when it finds that a member of a value would
     /// change after being serialized and deserialized. If false (the default), a change in a computed or settable
-    /// property is allowed, and one warning is logged per type and member.
+    /// property is allowed, and one warning is logged per type and member. The check misses some changes, such as
+    /// those of state that no property shows, and does not apply to a custom serializer.
     /// </summary>
     public bool RefusesChangedValues { get; init; }
 

@@ -6,7 +6,8 @@ namespace Kvorum.SystemTests.Identity;
 /// <summary>
 /// One state of the identity model: three machines, their network and a backup. <see cref="Operator"/> applies steps to
 /// it, through <see cref="Starts"/>, <see cref="Handshakes"/> and <see cref="Probes"/>, which call the product's own
-/// decisions. Only <see cref="Consensus"/> stands in for product code.
+/// decisions. Those three imitate the product's start, handshake and monitor around these decisions, and
+/// <see cref="Consensus"/> stands in for Raft. <see cref="ModelReplayTests"/> compares the model with real processes.
 /// </summary>
 internal sealed class World(ModelSetup setup)
 {
