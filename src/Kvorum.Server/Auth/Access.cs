@@ -11,7 +11,8 @@ internal enum Access
 
     /// <summary>
     /// Any user or another member, for status information that contains no keys. Operators need it during an outage, so
-    /// a node that cannot confirm the current users and roles uses the possibly stale ones in its own log.
+    /// a node that cannot confirm the current users and roles uses the possibly stale ones in its own log. Over gRPC,
+    /// any trusted client certificate is enough.
     /// </summary>
     Status,
 

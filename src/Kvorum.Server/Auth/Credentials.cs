@@ -21,6 +21,9 @@ internal readonly struct Credentials(string? header, string? commonName)
     /// <summary>The common name of a verified client certificate. It is used only if there is no header.</summary>
     public string? CommonName { get; } = commonName;
 
+    /// <summary>Whether the caller relies on a verified client certificate, with or without a common name.</summary>
+    public bool HasCertificate { get; private init; }
+
     /// <summary>Whether the caller is the embedding application and supplied no credentials.</summary>
     public bool IsApplication { get; private init; }
 
@@ -42,8 +45,10 @@ internal readonly struct Credentials(string? header, string? commonName)
         // made by other sites' pages.
         var usesCertificate = header is null && trustsCertificate && !isGateway
             && headers["Sec-Fetch-Site"] is not ["cross-site" or "same-site"];
-        return new Credentials(header, usesCertificate ? http.Features.Get<VerifiedClient>()?.CommonName : null)
+        var certificate = usesCertificate ? http.Features.Get<VerifiedClient>() : null;
+        return new Credentials(header, certificate?.CommonName)
         {
+            HasCertificate = certificate is not null,
             IsApplication = header is null && http.Features.Get<InProcessCaller>() is not null,
         };
     }

@@ -10,4 +10,8 @@ internal static partial class Log
 
     [LoggerMessage(2750, LogLevel.Error, "The node stops, and the audit log did not take these events: {Lines}")]
     public static partial void AuditNotWritten(this ILogger logger, string lines);
+
+    [LoggerMessage(2751, LogLevel.Warning,
+        "User \"{User}\" logged in with an empty password, as can anybody who knows the name. Set a password.")]
+    public static partial void EmptyPasswordAccepted(this ILogger logger, string user);
 }

@@ -3,12 +3,13 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
+using Microsoft.Extensions.Logging;
 using Bcrypt = BCrypt.Net.BCrypt;
 
 namespace Kvorum.Server;
 
 /// <summary>Hashes and verifies passwords, remembers correct ones, and slows down guessing.</summary>
-internal sealed partial class Passwords(int cost, TimeProvider time)
+internal sealed partial class Passwords(int cost, ILogger logger, TimeProvider time)
 {
     /// <summary>The maximum password length; bcrypt ignores any further bytes.</summary>
     public const int BytesMax = 72;
@@ -107,6 +108,11 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
                 {
                     _checks.Remove(id);
                 }
+            }
+
+            if (isCorrect && password.Length == 0)
+            {
+                logger.EmptyPasswordAccepted(UserInputText.Escape(name));
             }
 
             return isCorrect;

@@ -214,7 +214,15 @@ internal sealed class RequestAuthorizer : IDisposable
                 : Refusal.None;
         }
 
-        if ((Principal ?? Identify(state)) is not { } principal)
+        // As in etcd, gRPC's Status and MemberList accept a trusted certificate even if it names no user. Clients such
+        // as RabbitMQ ask for the status before they log in.
+        var principal = Principal ?? Identify(state);
+        if (need.Rule is Access.Status && _frontEnd is FrontEnd.Grpc && _credentials.HasCertificate)
+        {
+            return Refusal.None;
+        }
+
+        if (principal is null)
         {
             return _credentials.Header is null ? Refusal.NoCredentials
                 : _credentials.IsBasic ? Refusal.WrongPassword

@@ -30,7 +30,7 @@ internal sealed class RequestGate
     /// </summary>
     private volatile AuthState? _authBeforeRestart;
 
-    /// <param name="logger">Logs slow requests, waits and refusals.</param>
+    /// <param name="logger">Logs slow requests, waits, refusals and logins with an empty password.</param>
     public RequestGate(
         IKvorum node, NodeMetrics metrics, ServerOptions options, Recording recording, AuditLog? audit, ILogger logger,
         TimeProvider time)
@@ -51,7 +51,7 @@ internal sealed class RequestGate
         LocalNode?.Admission.OnWait = Shortages.CountWait;
         Limits = RequestLimits.Of(options);
         TtlSecondsMin = Math.Max(1, (long)Math.Ceiling(1.5m * (decimal)options.ElectionTimeout.TotalSeconds));
-        Passwords = new Passwords(options.Auth.BcryptCost, time);
+        Passwords = new Passwords(options.Auth.BcryptCost, logger, time);
         Tokens = new Tokens(() => RunningNode, () => Status.ClusterId, options, time);
         Monitor = new AuthMonitor(this, time);
         SlowRequests = new SlowRequestLog(this, options.ElectionTimeout, logger, time);

@@ -1,7 +1,10 @@
 using System.Net;
+using Kvorum.Protocol.Etcd;
+using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Security;
+using Microsoft.Extensions.Logging.Abstractions;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Auth;
@@ -12,7 +15,7 @@ public sealed class LoginTests
     public async Task Guessing_is_limited_per_address_and_name_without_locking_out_the_user()
     {
         var time = new TestClock(TimeSpan.FromDays(1));
-        var passwords = new Passwords(4, time);
+        var passwords = new Passwords(4, NullLogger.Instance, time);
         var hash = await passwords.HashAsync("right", null);
         Task<bool> TryAsync(string password, int address = 1) =>
             passwords.VerifyAsync("alice", hash, password, new IPAddress(address));
@@ -108,6 +111,52 @@ public sealed class LoginTests
         Assert.Equal("etcdserver: permission denied", (await EtcdClient.FailureOfAsync(alice.GetAsync("b"))).Detail);
         Assert.Equal(
             "etcdserver: user name is empty", (await EtcdClient.FailureOfAsync(nameless.GetAsync("b"))).Detail);
+    }
+
+    [Theory]
+    [InlineData("CN=broker", GrpcStatusCode.PermissionDenied)]
+    [InlineData("O=shop", GrpcStatusCode.InvalidArgument)]
+    public async Task A_trusted_certificate_of_no_user_gets_only_the_status_and_members_over_grpc(
+        string subject, GrpcStatusCode refusal)
+    {
+        using var certificates = new TestCertificates();
+        await using var cluster = await StartAsync(
+            1, options => options with { ClientTls = options.ClientTls with { DemandsCertificate = true } },
+            certificates: certificates);
+        using var host = new EtcdClient(cluster.Nodes.Url(1, "/"), TlsClient.Open(certificates.Issue("h", subject)));
+
+        Assert.NotEqual(0UL, (await host.StatusAsync()).Leader);
+        Assert.Single((await MembersAsync()).Members);
+
+        Assert.Equal(refusal, (await EtcdClient.FailureOfAsync(host.GetAsync("a"))).Code);
+        Assert.Equal(refusal, (await EtcdClient.FailureOfAsync(host.GrantAsync(60))).Code);
+        Assert.Equal(
+            GrpcStatusCode.Unauthenticated, (await EtcdClient.FailureOfAsync(MembersAsync(("token", "old")))).Code);
+        Assert.Equal(400, await cluster.StatusAsync(null, "POST /v3/cluster/member/list", new { }));
+        foreach (var route in (string[])["/", "/v1/members", "/v1/nodes", "/dashboard/backups"])
+        {
+            Assert.Equal(403, await cluster.StatusAsync(null, $"GET {route}"));
+        }
+
+        Task<MemberListResponse> MembersAsync(params (string, string)[] metadata) => host.Grpc.UnaryAsync(
+            "/etcdserverpb.Cluster/MemberList", new MemberListRequest { Linearizable = true },
+            MemberListResponse.Parser, metadata);
+    }
+
+    [Fact]
+    public async Task A_stored_empty_password_is_logged_once_when_it_admits_somebody()
+    {
+        using var logs = new Peers.RecordingLoggers();
+        var passwords = new Passwords(4, logs, TimeProvider.System);
+        var empty = await passwords.HashAsync("", null);
+        var set = await passwords.HashAsync("set", null);
+
+        Assert.False(await passwords.VerifyAsync("alice", set, "", null));
+        Assert.True(await passwords.VerifyAsync("alice", set, "set", null));
+        Assert.True(await passwords.VerifyAsync("old", empty, "", null));
+        Assert.True(await passwords.VerifyAsync("old", empty, "", null));
+
+        Assert.Contains("\"old\" logged in with an empty password", Assert.Single(logs.Messages));
     }
 
     [Theory]
