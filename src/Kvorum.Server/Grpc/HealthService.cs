@@ -12,6 +12,11 @@ internal sealed class HealthService(ServerContext context, IReadOnlySet<string> 
 {
     private const string Name = "grpc.health.v1.Health";
 
+    private static readonly TimeSpan WatchInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>The longest time for which a client that does not read can delay the end of its stream.</summary>
+    private static readonly TimeSpan LastMessageTimeout = TimeSpan.FromSeconds(1);
+
     private readonly Readiness _readiness = new(context);
 
     public IEnumerable<GrpcMethod> Methods() =>
@@ -26,18 +31,35 @@ internal sealed class HealthService(ServerContext context, IReadOnlySet<string> 
             ? new ValueTask<HealthCheckResponse>(new HealthCheckResponse { Status = Current() })
             : throw new GrpcException(GrpcStatusCode.NotFound, "unknown service");
 
-    /// <summary>Sends the current status once, and keeps the stream open until the server stops.</summary>
+    /// <summary>Sends the current status and then each change, until the server stops.</summary>
     private async Task WatchAsync(
         MessageReader<HealthCheckRequest> requests, MessageWriter<HealthCheckResponse> responses, GrpcCall call)
     {
         var request = await requests.ReadOnlyAsync().ConfigureAwait(false);
         call.Memory.KeepBody();
-        responses.Add(new HealthCheckResponse
+        Status? sent = null;
+        while (!call.Cancel.IsCancellationRequested)
         {
-            Status = IsKnown(request.Service) ? Current() : Status.ServiceUnknown,
-        });
-        await responses.FlushAsync(call.Cancel).ConfigureAwait(false);
-        await Task.Delay(Timeout.InfiniteTimeSpan, context.Time, call.Cancel).ConfigureAwait(false);
+            await SendIfChangedAsync(call.Cancel).ConfigureAwait(false);
+            await Task.Delay(WatchInterval, context.Time, call.Cancel)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        // A stopping server cancels the call, so its NOT_SERVING needs another token.
+        using var timeout = new CancellationTokenSource(LastMessageTimeout, context.Time);
+        await SendIfChangedAsync(timeout.Token).ConfigureAwait(false);
+        throw new OperationCanceledException(call.Cancel);
+
+        async Task SendIfChangedAsync(CancellationToken cancel)
+        {
+            var status = IsKnown(request.Service) ? Current() : Status.ServiceUnknown;
+            if (status != sent)
+            {
+                sent = status;
+                responses.Add(new HealthCheckResponse { Status = status });
+                await responses.FlushAsync(cancel).ConfigureAwait(false);
+            }
+        }
     }
 
     private bool IsKnown(string service) => service.Length == 0 || services.Contains(service);

@@ -18,40 +18,39 @@ internal static class HealthRoutes
                 await HealthAsync(request, readiness).ConfigureAwait(false);
                 context.Gate.Requests.CountHealth(request.Response.StatusCode == StatusCodes.Status200OK);
             }),
-            .. Checks("livez", readiness.LiveAsync, [Readiness.SerializableRead]),
-            .. Checks(
-                "readyz", readiness.ReadyAsync,
-                [Readiness.DataCorruption, Readiness.SerializableRead, Readiness.LinearizableRead]),
+            AllChecks("livez", readiness.LiveAsync),
+            OneCheck("livez", Readiness.SerializableRead, readiness.LiveAsync),
+            AllChecks("readyz", readiness.ReadyAsync),
+            OneCheck("readyz", Readiness.DataCorruption, readiness.LocallyReadyAsync),
+            OneCheck("readyz", Readiness.SerializableRead, readiness.LocallyReadyAsync),
+            OneCheck("readyz", Readiness.LinearizableRead, readiness.ReadyAsync),
             new FixedRoute(
                 $"/readyz/{Readiness.NonLearner}",
                 request => RespondAsync(request, Readiness.NonLearner, [readiness.Voting()])),
         ];
     }
 
-    /// <summary>Creates a route for all checks together and, as in etcd, sub-routes for individual checks.</summary>
-    private static IEnumerable<FixedRoute> Checks(
-        string name, Func<CancellationToken, Task<HealthCheck[]>> checksAsync, string[] alone)
-    {
-        yield return new FixedRoute($"/{name}", async request =>
+    private static FixedRoute AllChecks(string name, Func<CancellationToken, Task<HealthCheck[]>> checksAsync) =>
+        new($"/{name}", async request =>
         {
             var excluded = request.Request.Query["exclude"];
             var checks = await checksAsync(request.RequestAborted).ConfigureAwait(false);
             await RespondAsync(request, name, [.. checks.Where(check => !excluded.Contains(check.Name))])
                 .ConfigureAwait(false);
         });
-        foreach (var one in alone)
-        {
-            yield return new FixedRoute($"/{name}/{one}", async request =>
-            {
-                var checks = await checksAsync(request.RequestAborted).ConfigureAwait(false);
 
-                // If the node has stopped, the remaining checks are not run. If the requested check is among them,
-                // report the checks that did run instead.
-                var found = Array.FindAll(checks, check => check.Name == one);
-                await RespondAsync(request, one, found.Length > 0 ? found : checks).ConfigureAwait(false);
-            });
-        }
-    }
+    /// <summary>Creates the sub-route that reports a single check, as in etcd.</summary>
+    private static FixedRoute OneCheck(
+        string parent, string name, Func<CancellationToken, Task<HealthCheck[]>> checksAsync) =>
+        new($"/{parent}/{name}", async request =>
+        {
+            var checks = await checksAsync(request.RequestAborted).ConfigureAwait(false);
+
+            // If the node has stopped, the remaining checks are not run. If the requested check is among them, report
+            // the checks that did run instead.
+            var found = Array.FindAll(checks, check => check.Name == name);
+            await RespondAsync(request, name, found.Length > 0 ? found : checks).ConfigureAwait(false);
+        });
 
     /// <summary>etcd's /health: a JSON object with "health" as a string, and the reason for a failure.</summary>
     private static async Task HealthAsync(HttpContext request, Readiness readiness)

@@ -94,17 +94,28 @@ internal sealed class Readiness(ServerContext context)
         var status = context.Status; // Read the status last, because the reads may have waited for an election.
         var leader = new HealthCheck("leader", status.Leader is null ? NoLeader(status, context) : null);
         var quorum = new HealthCheck("quorum", status.HasQuorum ? null : "no contact with a quorum");
-        var isCorrupt = status.Alarms.Any(alarm => alarm.Kind is AlarmKind.Corrupt);
         return
         [
-            .. serving, leader, quorum, new(DataCorruption, isCorrupt ? "alarm activated: CORRUPT" : null),
-            new(SerializableRead, local), new(LinearizableRead, failure),
+            .. serving, leader, quorum, Intact(status), new(SerializableRead, local), new(LinearizableRead, failure),
             new("disk", status.IsDiskFull ? "the disk is full: the log cannot be written"
                 : status.Impairment is Impairment.DiskHung ? "the disk hangs: a log sync does not return"
                 : null),
             .. OwnAuth(),
         ];
     }
+
+    /// <summary>Runs only the checks of /readyz that need no other node, so it never waits for a quorum.</summary>
+    public async Task<HealthCheck[]> LocallyReadyAsync(CancellationToken cancel)
+    {
+        var serving = Serving();
+        return Array.TrueForAll(serving, check => check.Holds)
+            ? [Intact(context.Status), .. await LiveAsync(cancel).ConfigureAwait(false)]
+            : serving;
+    }
+
+    private static HealthCheck Intact(NodeStatus status) => new(
+        DataCorruption,
+        status.Alarms.Any(alarm => alarm.Kind is AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null);
 
     /// <summary>
     /// Checks that authentication is enabled, if this node is configured with a root password and therefore enables
