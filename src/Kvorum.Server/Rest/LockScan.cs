@@ -54,7 +54,7 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
 
     protected override LockReport Describe(IEngineView view, TenantVisibility visibility, byte[] folder)
     {
-        var (entries, count) = EntriesAt(view, folder, view.Revision, ContendersMax, _ => true);
+        var (entries, count, oldestOtherKey) = EntriesAt(view, folder, view.Revision, ContendersMax, _ => true);
         var isPartial = IsPartial;
         var shown = entries.Select(entry => Read(view, visibility, folder, entry)).ToList();
         var claims = shown.Select(one => one.Claim).OfType<ClientClaim>().ToList();
@@ -65,9 +65,13 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             var entry = entries[position];
             var asked = TimeOf(entries[position].Token);
             var limit = Math.Max(1, (one.Claim ?? claims.FirstOrDefault())?.Holders ?? 1);
-            var holds = !isPartial && entries.Take(position).Count(entry.WaitsFor) < limit;
-            var state = isPartial ? "unknown" : holds ? "holds" : "waits";
-            var since = holds ? HeldSince(view, folder, entry, limit) : asked;
+            var waits = entries.Take(position).Count(entry.WaitsFor) >= limit;
+
+            // etcd's clients wait for every older key under the name, and Kvorum's only for contenders. A contender
+            // without a claim may be either.
+            var mayWait = one.Claim is null && !entry.IsTicket && oldestOtherKey < entry.Token;
+            var state = isPartial ? "unknown" : waits ? "waits" : mayWait ? "unknown" : "holds";
+            var since = state is "holds" ? HeldSince(view, folder, entry, limit) : asked;
             return new Contender(entry.Id, HexOf(entry.Lease), state, asked, since, one.Claim, one.Value);
         });
         return new(EncodedBytes.Of(folder.AsSpan(..^1)), kind, count, isPartial, [.. contenders]);
@@ -105,17 +109,20 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     private static partial Regex TicketId();
 
     /// <returns>
-    /// The lock's oldest holders and waiters that match, oldest first, and the total number that match.
+    /// The lock's oldest holders and waiters that match, oldest first; the total number that match; and the lowest
+    /// create revision of the keys under the name that are not contenders.
     /// </returns>
-    private (List<LockEntry> Oldest, int Count) EntriesAt(
+    private (List<LockEntry> Oldest, int Count, long OldestOtherKey) EntriesAt(
         IEngineView view, byte[] folder, long revision, int keptMax, Func<LockEntry, bool> matches)
     {
         var newestFirst = new PriorityQueue<LockEntry, (long, int)>();
         var count = 0;
+        var oldestOtherKey = long.MaxValue;
         Visit(view, folder, revision, (in row) =>
         {
             if (NameLengthOf(row) != folder.Length - 1)
             {
+                oldestOtherKey = Math.Min(oldestOtherKey, row.Header.CreateRevision);
                 return true;
             }
 
@@ -134,7 +141,7 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             return true;
         });
         var kept = newestFirst.UnorderedItems.OrderByDescending(one => one.Priority);
-        return ([.. kept.Select(one => one.Element)], count);
+        return ([.. kept.Select(one => one.Element)], count, oldestOtherKey);
     }
 
     /// <summary>
@@ -170,7 +177,7 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
 
         var began = Time.GetTimestamp();
         var start = Math.Max(holder.Token, view.CompactedRevision);
-        var (before, count) = EntriesAt(view, folder, start, PredecessorsMax, holder.WaitsFor);
+        var (before, count, _) = EntriesAt(view, folder, start, PredecessorsMax, holder.WaitsFor);
         long[] deletions =
         [
             .. before.TakeWhile(_ => !IsPartial && count == before.Count)

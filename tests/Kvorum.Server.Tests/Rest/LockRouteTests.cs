@@ -58,6 +58,21 @@ public sealed class LockRouteTests
     }
 
     [Theory]
+    [InlineData("m/1", "", "unknown")]
+    [InlineData("m/1", Claim, "holds")]
+    [InlineData("m/0123456789abcdef-0x", "", "holds")]
+    public async Task Only_a_client_of_etcd_may_be_waiting_for_an_older_key_that_is_no_contender(
+        string key, string value, string state)
+    {
+        await using var cluster = await StartAsync(enables: false);
+        await cluster.OkAsync(null, "PUT /v1/kv/m/data", 1);
+        var first = await EnterAsync(cluster, key, lease: 1, value);
+        var second = await EnterAsync(cluster, "m/2", lease: 2);
+
+        Assert.Equal([$"{key[2..]} {state} {first}", $"2 waits {second}"], await StatesAsync(cluster));
+    }
+
+    [Theory]
     [InlineData("lock", "x x", "holds waits")]
     [InlineData("reader-writer-lock", "r r x r", "holds holds waits waits")]
     public async Task Undescribed_tickets_have_the_kind_of_their_path(string kind, string marks, string states)
