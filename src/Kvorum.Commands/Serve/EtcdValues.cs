@@ -104,8 +104,8 @@ internal static class EtcdValues
 
     /// <summary>
     /// Converts etcd's compaction retention value to one that Kvorum accepts. In revision mode, etcd reads a duration
-    /// as a revision count equal to its nanoseconds, which in effect disables compaction. For such a value this returns
-    /// null, which selects the default.
+    /// as a revision count equal to its nanoseconds. A second or more in effect disables compaction, so for such a
+    /// value, as for a negative one, this returns null, which selects the default.
     /// </summary>
     private static string? Retention(string text, string mode)
     {
@@ -113,8 +113,12 @@ internal static class EtcdValues
         {
             if (mode.Equals("revision", StringComparison.OrdinalIgnoreCase))
             {
-                var isDuration = Quantity.Count(text) is null && Quantity.Milliseconds(text, 1, 0) >= Quantity.Second;
-                return isDuration ? null : text;
+                return (Quantity.Count(text) is null ? Quantity.Milliseconds(text, bareUnit: null, 0) : null) switch
+                {
+                    < 0 or >= Quantity.Second => null,
+                    >= 0 and var milliseconds => $"{(long)(milliseconds * 1_000_000)}",
+                    _ => text,
+                };
             }
 
             _ = Amount.Retention(text);
@@ -123,7 +127,7 @@ internal static class EtcdValues
         catch (FormatException e)
         {
             // Clamp an out-of-range value. Keep any other invalid value, so that the setting's parser reports it.
-            return (e as OutOfRangeException)?.Nearest ?? text;
+            return e is OutOfRangeException range ? range.Nearest : text;
         }
     }
 

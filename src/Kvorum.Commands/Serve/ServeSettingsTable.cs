@@ -227,7 +227,10 @@ internal static class ServeSettingsTable
             "simple",
             (auth, text) => auth with { Token = text }),
         OfAuth("auth-token-ttl", "SECONDS", "Lifetime of a simple token after its last use.", "300",
-            (auth, text) => auth with { TokenTtl = TimeSpan.FromSeconds(Amount.Seconds(text, 1, int.MaxValue)) }),
+            (auth, text) => auth with
+            {
+                TokenTtl = TimeSpan.FromSeconds(Amount.Seconds(text, 1, AuthOptions.TokenTtlSecondsMax)),
+            }),
         OfAuth("bcrypt-cost", "COST", "bcrypt cost of new passwords.", "10",
             (auth, text) => auth with { BcryptCost = (int)Amount.Count(text, 4, 31) }),
         OfAuth("audit-log", "FILE", "Record administration, logins and refusals as JSON lines.", "none",

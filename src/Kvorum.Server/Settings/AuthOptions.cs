@@ -6,6 +6,8 @@ namespace Kvorum.Server;
 /// </summary>
 public sealed record AuthOptions
 {
+    internal const long TokenTtlSecondsMax = 3_660 * TimeSpan.SecondsPerDay;
+
     /// <summary>
     /// The kind of token: <c>simple</c> (default), or
     /// <c>jwt,sign-method=RS256,priv-key=FILE[,pub-key=FILE][,ttl=5m]</c>.
@@ -53,7 +55,7 @@ public sealed record AuthOptions
     {
         OptionCheck.Require(BcryptCost is >= 4 and <= 31, "bcrypt-cost", "4 to 31", $"{BcryptCost}");
         OptionCheck.Require(
-            TokenTtl is { TotalSeconds: >= 1, TotalDays: <= 3_660 }, "auth-token-ttl", "1 second to 10 years",
+            TokenTtl.TotalSeconds is >= 1 and <= TokenTtlSecondsMax, "auth-token-ttl", "1 second to 10 years",
             $"{TokenTtl.TotalSeconds} s");
         OptionCheck.Require(
             !AuditsWrites || AuditLogPath is not null, "audit-log", "a file, because --audit-writes is set", "none");

@@ -237,6 +237,21 @@ public sealed class ServeSettingsTests : IDisposable
         Assert.Contains("expected a whole number from 0", refused.Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("0s", null)]
+    [InlineData("-1s", null)]
+    [InlineData("1ms", 1_000_000L)]
+    public void Started_as_etcd_a_time_as_revisions_and_an_endless_token_only_warn(string retention, long? revisions)
+    {
+        var options = Read(Flags(
+            (EtcdCommandLine.AsEtcd, "true"), ("auto-compaction-mode", "revision"),
+            ("auto-compaction-retention", retention), ("auth-token-ttl", "999999999"))).ToServerOptions();
+
+        Assert.Equal((revisions, true), (options.HistoryRevisions, options.KeepsAllHistory));
+        Assert.Equal(TimeSpan.FromDays(3_660), options.Auth.TokenTtl);
+        Assert.Equal(2, _warnings.Count);
+    }
+
     [Fact]
     public void A_lab_is_there_only_when_asked_for_and_open_to_others_only_when_that_is_said()
     {
