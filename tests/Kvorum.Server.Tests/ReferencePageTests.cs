@@ -54,7 +54,7 @@ public sealed class ReferencePageTests
             from help in lines.Where(words => words is ["#", "HELP", _, _])
             join type in lines.Where(words => words is ["#", "TYPE", _, _]) on help[2] equals type[2]
             select (Name: help[2], Type: type[3], Help: help[3]))
-            .ToLookup(metric => metric.Name.Split('_')[0] is "etcd" or "grpc" or "process");
+            .ToLookup(metric => metric.Name.Split('_')[0] is "etcd" or "grpc" or "process" or "os");
         var own = metrics[false].Select(metric => $"`{metric.Name}` | {metric.Type} | {metric.Help}");
         var standard = metrics[true].GroupBy(metric => metric.Type, metric => metric.Name)
             .Select(names => $"{names.Key} | {List(names)}");

@@ -355,6 +355,7 @@ internal sealed class Applier
     {
         AppliedFile.BeforeApplying(span[^1].Index);
         var start = _time.GetTimestamp();
+        var isReplay = Restart.IsOutdated;
         var resultBytes = 0L;
         var entryBytes = 0L;
         var hasRenewal = false;
@@ -364,6 +365,7 @@ internal sealed class Applier
             _results[i] = _machine.Apply(span[i]);
             Marks.Hashes.OnApplied(span[i].Index.Value, _machine.StateHash);
             Renewals.OnApplied(span[i], _machine);
+            Count(span[i], _results[i]);
             resultBytes += _machine.LastResultBytes;
             if (_machine.IsLastResultWithheld || _machine.IsLastCompactionAnticipated)
             {
@@ -409,9 +411,18 @@ internal sealed class Applier
         _completions.Flush();
         Array.Clear(_results, 0, span.Length);
         _metrics.EntriesApplied += span.Length;
-        _metrics.Apply.Record((long)_time.GetElapsedTime(start).TotalMicroseconds);
+        _metrics.RecordApply(_time.GetElapsedTime(start), isReplay);
         _post(new Applied(_machine.Applied));
         return span.Length;
+    }
+
+    private void Count(in LogEntry entry, in CommandResult result)
+    {
+        _metrics.Operations.CountIfTxn(result);
+        if (result.Status is CommandStatus.Ok && EarlyRenewals.IsExpiry(entry))
+        {
+            _metrics.Operations.OnExpired(entry.Id.Term.Value);
+        }
     }
 
     private void Restore(SnapshotDescriptor snapshot)

@@ -45,6 +45,9 @@ internal sealed class EarlyRenewals
     public static bool IsRenewal(in LogEntry entry) =>
         entry.Kind is EntryKind.Command && (CommandKind)entry.Payload.Span[KindAt] is CommandKind.LeaseRenew;
 
+    public static bool IsExpiry(in LogEntry entry) =>
+        entry.Kind is EntryKind.Command && (CommandKind)entry.Payload.Span[KindAt] is CommandKind.LeaseExpire;
+
     /// <summary>Returns whether the time to apply an entry can grow with the number of stored keys.</summary>
     public static bool MayBeSlow(in LogEntry entry) => entry.Kind is EntryKind.Command
         && (CommandKind)entry.Payload.Span[KindAt] switch

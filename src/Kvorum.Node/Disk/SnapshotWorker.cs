@@ -426,10 +426,12 @@ internal sealed class SnapshotWorker(
 
     private void Take(Func<SnapshotDescriptor> write, EntryId lastIncluded)
     {
+        var start = time.GetTimestamp();
         SnapshotDescriptor descriptor;
         try
         {
             descriptor = write();
+            metrics.SnapshotSaves.Record((long)time.GetElapsedTime(start).TotalMicroseconds);
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {

@@ -326,6 +326,7 @@ internal sealed class Replica
         _state.Leases.Tick(term, _expiredLeases, isStalled: applyTicks >= _options.ElectionTicks);
         foreach (var expired in _expiredLeases)
         {
+            _diagnostics.Metrics.Operations.OnExpiryProposed(term);
             _requests.Proposals.Add(expired);
         }
 

@@ -13,6 +13,9 @@ internal sealed class CompletionBatcher(
     /// <summary>The maximum number of callers' tasks that one work item completes.</summary>
     public const int BatchMax = 256;
 
+    /// <summary>The wait after which etcd considers a read index late.</summary>
+    private static readonly TimeSpan SlowRead = TimeSpan.FromMilliseconds(500);
+
     private ProposalWork? _proposals;
     private ReadWork? _reads;
     private long _now;
@@ -33,12 +36,19 @@ internal sealed class CompletionBatcher(
     public void Run(PendingRead read)
     {
         Record(metrics.Reads, read.AskedAt);
+        CountIfSlow(read);
         NextRead().Add(read, null);
     }
 
     public void Fail(PendingRead read, Exception error)
     {
         Interlocked.Increment(ref metrics.ReadsFailed);
+        CountIfSlow(read);
+        if (error is not ReadTimeoutException || IsSlow(read))
+        {
+            Interlocked.Increment(ref metrics.ReadsUnconfirmed);
+        }
+
         NextRead().Add(read, error);
     }
 
@@ -59,14 +69,29 @@ internal sealed class CompletionBatcher(
         }
     }
 
-    /// <summary>Records a request's latency. To save time, the clock is read only once per flush.</summary>
     private void Record(DurationHistogram durations, long askedAt)
     {
         if (askedAt != 0)
         {
-            _now = _now == 0 ? time.GetTimestamp() : _now;
-            durations.Record((long)time.GetElapsedTime(askedAt, _now).TotalMicroseconds);
+            durations.Record((long)Since(askedAt).TotalMicroseconds);
         }
+    }
+
+    private void CountIfSlow(PendingRead read)
+    {
+        if (IsSlow(read))
+        {
+            Interlocked.Increment(ref metrics.SlowReads);
+        }
+    }
+
+    private bool IsSlow(PendingRead read) => read.AskedAt != 0 && Since(read.AskedAt) > SlowRead;
+
+    /// <summary>Returns a request's latency. To save time, the clock is read only once per flush.</summary>
+    private TimeSpan Since(long askedAt)
+    {
+        _now = _now == 0 ? time.GetTimestamp() : _now;
+        return time.GetElapsedTime(askedAt, _now);
     }
 
     private ProposalWork Next()

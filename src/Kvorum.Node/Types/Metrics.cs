@@ -159,6 +159,18 @@ public sealed class NodeMetrics
     /// <summary>The number of this node's proposals that await a result, updated every tick.</summary>
     public long ProposalsPending;
 
+    /// <summary>The batches that took longer to apply than <see cref="SlowApply"/>.</summary>
+    internal long SlowApplies;
+
+    /// <summary>The linearizable reads that waited long for their confirmation, whether or not it came.</summary>
+    internal long SlowReads;
+
+    /// <summary><see cref="ReadsFailed"/> without the reads that only had too short a timeout.</summary>
+    internal long ReadsUnconfirmed;
+
+    /// <summary>The default of etcd's <c>--warning-apply-duration</c>.</summary>
+    private static readonly TimeSpan SlowApply = TimeSpan.FromMilliseconds(100);
+
     private (ulong Node, DurationHistogram Times)[] _roundTrips = [];
     private readonly SortedDictionary<ulong, TimeSpan> _recentRoundTrips = [];
     private readonly Lock _recentLock = new();
@@ -180,6 +192,19 @@ public sealed class NodeMetrics
     /// Returns the number of automatic leadership transfers that this node started for the given reason.
     /// </summary>
     public long LeaderMovesFor(LeaderMoveReason reason) => Volatile.Read(ref _leaderMoves[(int)reason]);
+
+    /// <summary>Duration of writing one Raft snapshot.</summary>
+    internal DurationHistogram SnapshotSaves { get; } = new();
+
+    internal OperationCounters Operations { get; } = new();
+
+    /// <summary>Records the duration of one batch. Runs on the applier's thread.</summary>
+    /// <param name="isReplay">Whether the node is replaying its log, in batches that are large, not slow.</param>
+    internal void RecordApply(TimeSpan duration, bool isReplay)
+    {
+        Apply.Record((long)duration.TotalMicroseconds);
+        SlowApplies += duration > SlowApply && !isReplay ? 1 : 0;
+    }
 
     internal void CountLeaderMove(LeaderMoveReason reason) => Interlocked.Increment(ref _leaderMoves[(int)reason]);
 

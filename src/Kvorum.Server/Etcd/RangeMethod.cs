@@ -34,6 +34,7 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
         {
             var view = await call.OpenViewAsync(query, consistency).ConfigureAwait(false);
             using var reader = new RangeReader(query, view, call.OpenView, node.Context.Time);
+            node.Context.Metrics.Operations.CountRange();
             var sender = new RangeSender(http, call, counters, query, reader);
             var header = node.Header(reader.Revision);
             await (isStream ? sender.SendChunksAsync(header) : sender.SendWholeAsync(header)).ConfigureAwait(false);
@@ -45,6 +46,7 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
             using var view = await call.OpenViewAsync(query, consistency).ConfigureAwait(false);
             if (TrySend(view, query.Key.Span, http, call, frames))
             {
+                node.Context.Metrics.Operations.CountRange();
                 return;
             }
 

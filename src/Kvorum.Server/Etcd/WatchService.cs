@@ -23,6 +23,14 @@ internal sealed class WatchService(EtcdNode node)
         using var guard = node.GuardLeaderIfAsked(call);
         using var stream = new WatchStream(node, new WatchWriter(node, _events, responses, call), call);
         using var impairment = node.GuardAgainstImpairment(call, stream.OnCompacted);
-        await stream.RunAsync(requests).ConfigureAwait(false);
+        node.Context.Gate.GrpcCalls.AddWatchStreams(1);
+        try
+        {
+            await stream.RunAsync(requests).ConfigureAwait(false);
+        }
+        finally
+        {
+            node.Context.Gate.GrpcCalls.AddWatchStreams(-1);
+        }
     }
 }

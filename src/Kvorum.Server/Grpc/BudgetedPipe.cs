@@ -26,7 +26,7 @@ internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
         }
 
         Call.Memory.RequireResponse(_bytes * copies);
-        Counters?.CountSent(_bytes);
+        Counters?.CountSent(_bytes, messages.Count);
         _messages = null;
         _bytes = 0;
         using var deadline = Call.Memory.BeginSending();

@@ -77,6 +77,12 @@ internal sealed class GrpcCall : ClientRequest
     /// <summary>The reason passed to <see cref="End"/>; null if it was not called.</summary>
     public GrpcException? EndReason => Volatile.Read(ref _endReason);
 
+    /// <summary>
+    /// Whether the call has the invalid stamp that Kvorum's client sends before it retries a write. The refusal tells
+    /// the client that this server deduplicates writes.
+    /// </summary>
+    private bool IsRetryProbe => Metadata(KvorumMetadata.Session) == "0" && Metadata(KvorumMetadata.Sequence) == "0";
+
     /// <summary>Sends the client on if its request needs a leader, and this node is detached.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
     public Task ReferIfDetachedAsync(bool needsLeader) =>
@@ -104,10 +110,15 @@ internal sealed class GrpcCall : ClientRequest
     /// Returns the status under which a finished call is counted in the metrics. A cancelled call is counted as timed
     /// out if it ended close to its deadline. Only the elapsed time can show this, because a client resets the stream
     /// in the same way when it cancels and when its deadline passes. The status of a long-running call is returned
-    /// unchanged.
+    /// unchanged. The expected refusal of a retry probe is counted as a success.
     /// </summary>
     public GrpcStatusCode CountedStatus(GrpcStatusCode code)
     {
+        if (code is GrpcStatusCode.InvalidArgument && IsRetryProbe)
+        {
+            return GrpcStatusCode.Ok;
+        }
+
         if (code is not GrpcStatusCode.Canceled || _end is not null || _timeout is not { } timeout)
         {
             return code;

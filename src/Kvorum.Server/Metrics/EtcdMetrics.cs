@@ -24,6 +24,8 @@ internal static class EtcdMetrics
             Volatile.Read(ref metrics.ProposalsFailed));
         page.Gauge("etcd_server_proposals_pending", "Pending proposals on this node.",
             Volatile.Read(ref metrics.ProposalsPending));
+        WriteDelays(page, metrics);
+        WriteActivePeers(page, status);
         WriteRoundTrips(page, metrics);
         WritePeerTraffic(page, sources.PeerTraffic());
         page.Histogram("etcd_disk_wal_fsync_duration_seconds", "Latency of a log write and sync.", metrics.Sync);
@@ -40,6 +42,11 @@ internal static class EtcdMetrics
         page.Gauge("etcd_debugging_mvcc_keys_total", "Number of keys.", status.KeyCount);
         page.Gauge("etcd_debugging_mvcc_watcher_total", "Watchers on this node.",
             Volatile.Read(ref metrics.Watchers));
+        page.Gauge("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", gate.GrpcCalls.WatchStreams);
+        page.Gauge("etcd_debugging_mvcc_current_revision", "Current revision of the key space.", status.Revision);
+        page.Gauge("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction; -1 before the first.",
+            status.CompactedRevision > 0 ? status.CompactedRevision : -1);
+        WriteOperations(page, metrics.Operations);
         page.Counter("etcd_mvcc_put_total", "Keys written by applied entries.", Volatile.Read(ref metrics.KeysPut));
         page.Counter("etcd_mvcc_delete_total", "Keys deleted by applied entries.",
             Volatile.Read(ref metrics.KeysDeleted));
@@ -51,6 +58,40 @@ internal static class EtcdMetrics
         page.Sample("etcd_server_id", 1, ("server_id", status.Node.ToString("x", null)));
         WriteVersions(page);
         GrpcMetrics.Write(page, gate.GrpcCalls.All());
+    }
+
+    private static void WriteOperations(PrometheusWriter page, OperationCounters operations)
+    {
+        const string RangesHelp = "Reads of a key or a range on this node, including those in transactions.";
+        var ranges = operations.Ranges;
+        page.Counter("etcd_mvcc_range_total", RangesHelp, ranges);
+        page.Counter("etcd_debugging_mvcc_range_total", RangesHelp, ranges);
+        page.Counter("etcd_mvcc_txn_total", "Transactions run on this node.", operations.Txns);
+        page.Counter("etcd_debugging_server_lease_expired_total", "Leases that this node expired as the leader.",
+            operations.LeasesExpired);
+    }
+
+    private static void WriteDelays(PrometheusWriter page, NodeMetrics metrics)
+    {
+        page.Counter("etcd_server_slow_apply_total", "Batches of entries that took over 100 ms to apply.",
+            Volatile.Read(ref metrics.SlowApplies));
+        page.Counter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited over 500 ms.",
+            Volatile.Read(ref metrics.SlowReads));
+        page.Counter("etcd_server_read_indexes_failed_total", "Linearizable reads that failed.",
+            Volatile.Read(ref metrics.ReadsUnconfirmed));
+        page.Histogram("etcd_debugging_snap_save_total_duration_seconds", "Latency of writing a Raft snapshot.",
+            metrics.SnapshotSaves);
+    }
+
+    private static void WriteActivePeers(PrometheusWriter page, NodeStatus status)
+    {
+        const string Name = "etcd_network_active_peers";
+        page.Header(Name, "1 while the connection to the peer works in both directions.", "gauge");
+        foreach (var peer in status.Members.Where(member => member.Node != status.Node))
+        {
+            page.Sample(Name, peer.IsConnected ? 1 : 0,
+                ("Local", status.Node.ToString("x", null)), ("Remote", peer.Node.ToString("x", null)));
+        }
     }
 
     private static void WriteSnapshotTransfers(PrometheusWriter page, NodeStatus status)

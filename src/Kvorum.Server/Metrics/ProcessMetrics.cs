@@ -11,13 +11,17 @@ internal static class ProcessMetrics
         using var process = Process.GetCurrentProcess();
         page.Counter("process_cpu_seconds_total", "User and system CPU time.", process.TotalProcessorTime.TotalSeconds);
         page.Gauge("process_resident_memory_bytes", "Resident memory.", process.WorkingSet64);
+        page.Gauge("process_virtual_memory_bytes", "Reserved address space.", process.VirtualMemorySize64);
         page.Gauge("process_start_time_seconds", "Server start time in Unix seconds.",
             startedAt.ToUnixTimeMilliseconds() / 1000.0);
         if (OperatingSystem.IsLinux())
         {
-            page.Gauge("process_open_fds", "Open file descriptors.",
-                Directory.EnumerateFileSystemEntries("/proc/self/fd").Count());
-            page.Gauge("process_max_fds", "Limit of open file descriptors.", OpenFilesMax());
+            var open = Directory.EnumerateFileSystemEntries("/proc/self/fd").Count();
+            var limit = OpenFilesMax();
+            page.Gauge("process_open_fds", "Open file descriptors.", open);
+            page.Gauge("process_max_fds", "Limit of open file descriptors.", limit);
+            page.Gauge("os_fd_used", "Open file descriptors.", open);
+            page.Gauge("os_fd_limit", "Limit of open file descriptors.", limit);
         }
 
         page.Counter("dotnet_gc_pause_seconds_total", "Total garbage collection pause time.",

@@ -172,6 +172,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         await ReserveResponseAsync(txn, copies).ConfigureAwait(false);
         var result = await Node.ReadAsync(txn, consistency, _timing.EnterNode(KeyOf(txn)), Cancel)
             .ConfigureAwait(false);
+        _gate.Metrics.Operations.CountIfTxn(result);
         _timing.LeaveNode(Memory.HoldsResponse);
         await Caller.RequireAsync(new AccessRequirement(Access.User, txn)).ConfigureAwait(false);
         return result;
@@ -204,6 +205,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
                 .ConfigureAwait(false);
             if (missingBytes == 0)
             {
+                _gate.Metrics.Operations.CountRange();
                 _timing.LeaveNode(Memory.HoldsResponse);
                 return result;
             }

@@ -9,8 +9,14 @@ internal sealed class GrpcCounters
 {
     private readonly Lock _lock = new();
     private readonly SortedList<string, MethodCounters> _methods = new(StringComparer.Ordinal);
+    private long _watchStreams;
 
     public ClientVersions Clients { get; } = new();
+
+    /// <summary>The number of open Watch streams.</summary>
+    public long WatchStreams => Volatile.Read(ref _watchStreams);
+
+    public void AddWatchStreams(int count) => Interlocked.Add(ref _watchStreams, count);
 
     public MethodCounters Of(string service, string name, string kind)
     {
@@ -40,6 +46,8 @@ internal sealed class MethodCounters(string service, string name, string kind)
     private long _sumMicroseconds;
     private long _bytesReceived;
     private long _bytesSent;
+    private long _messagesReceived;
+    private long _messagesSent;
 
     /// <summary>
     /// The upper bounds of the duration buckets. They are the same as etcd's, so that histograms from Kvorum and etcd
@@ -65,11 +73,23 @@ internal sealed class MethodCounters(string service, string name, string kind)
 
     public long BytesSent => Volatile.Read(ref _bytesSent);
 
+    public long MessagesReceived => Volatile.Read(ref _messagesReceived);
+
+    public long MessagesSent => Volatile.Read(ref _messagesSent);
+
     public void CountStarted() => Interlocked.Increment(ref _started);
 
-    public void CountReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);
+    public void CountReceived(long bytes, int messages = 1)
+    {
+        Interlocked.Add(ref _bytesReceived, bytes);
+        Interlocked.Add(ref _messagesReceived, messages);
+    }
 
-    public void CountSent(long bytes) => Interlocked.Add(ref _bytesSent, bytes);
+    public void CountSent(long bytes, int messages = 1)
+    {
+        Interlocked.Add(ref _bytesSent, bytes);
+        Interlocked.Add(ref _messagesSent, messages);
+    }
 
     /// <param name="call">The request; null if it was rejected before being admitted.</param>
     public void CountHandled(GrpcStatusCode code, ClientRequest? call)

@@ -1,9 +1,11 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Kvorum.Protocol.Etcd;
+using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Lab;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Kvorum.Server.Tests.Metrics;
 
@@ -11,6 +13,8 @@ namespace Kvorum.Server.Tests.Metrics;
 public sealed class EtcdMetricsTests
 {
     private const string Put = """grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Put" """;
+    private const string Txn = """grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Txn" """;
+    private const string Range = """grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Range" """;
     private const string Watch = """grpc_type="bidi_stream",grpc_service="etcdserverpb.Watch",grpc_method="Watch" """;
 
     [Fact]
@@ -57,6 +61,152 @@ public sealed class EtcdMetricsTests
 
         Task UntilAboveAsync(int server, string series, double value) =>
             cluster.GetUntilAsync(server + 1, "/metrics", page => ValueOf(page, series) > value);
+    }
+
+    [Fact]
+    public async Task Reads_count_on_their_node_writes_on_all_and_an_expiry_on_one()
+    {
+        await using var cluster = new TestCluster(nodes: 2);
+        await cluster.StartAllAsync();
+        await cluster.GetUntilAsync(1, "/readyz", 200);
+        using var client = new EtcdClient(cluster.Url(1, "/"));
+        var read = new RequestOp { RequestRange = new() { Key = EtcdClient.Bytes("a") } };
+        var nested = new RequestOp { RequestTxn = new() { Success = { read } } };
+        var write = new RequestOp { RequestPut = new() { Key = EtcdClient.Bytes("b") } };
+
+        await client.PutAsync("a", new string('x', 1_000_000));
+        await client.GetAsync("a");
+        await client.GetAsync("missing");
+        await client.GetAsync("a", "z");
+        await cluster.GetAsync(1, "/v1/kv/a");
+        await client.TxnAsync(new() { Success = { read, read }, Failure = { read } });
+        await client.TxnAsync(new() { Success = { write, nested } });
+        await client.RevokeAsync((await client.GrantAsync(3_600)).ID);
+        await client.GrantAsync(1);
+        await Wait.UntilAsync("the expiry", Wait.Usual, async () => (await client.LeasesAsync()).Leases.Count == 0);
+        await cluster.GetUntilAsync(2, "/readyz", 200);
+
+        string[] pages = [(await cluster.GetAsync(1, "/metrics")).Body, (await cluster.GetAsync(2, "/metrics")).Body];
+        Assert.Equal([7, 1], ValuesOf("etcd_mvcc_range_total"));
+        Assert.Equal([7, 1], ValuesOf("etcd_debugging_mvcc_range_total"));
+        Assert.Equal([2, 1], ValuesOf("etcd_mvcc_txn_total"));
+        Assert.Equal([3, 0], ValuesOf($"grpc_server_msg_received_total{{{Range}}}"));
+        Assert.Equal([3, 0], ValuesOf($"grpc_server_msg_sent_total{{{Range}}}"));
+        Assert.Equal([0, 0], ValuesOf($"grpc_server_handled_total{{{Range},grpc_code=\"Unavailable\"}}"));
+        Assert.Equal([-1, -1], ValuesOf("etcd_debugging_mvcc_compact_revision"));
+        Assert.Equal(1, ValuesOf("etcd_debugging_server_lease_expired_total").Sum());
+
+        double[] ValuesOf(string series) => Array.ConvertAll(pages, page => ValueOf(page, series));
+    }
+
+    [Fact]
+    public async Task Streams_their_messages_and_snapshots_are_counted()
+    {
+        const string Streams = "etcd_debugging_mvcc_watch_stream_total";
+        await using var cluster = new TestCluster(nodes: 1);
+        await cluster.StartAllAsync();
+        await cluster.GetUntilAsync(1, "/readyz", 200);
+        using var client = new EtcdClient(cluster.Url(1, "/"));
+        var watch = await client.WatchAsync();
+        for (var i = 0; i < 2; i++)
+        {
+            await watch.WriteAsync(new WatchRequest { CreateRequest = new() { Key = EtcdClient.Bytes("a") } });
+            await watch.NextAsync();
+        }
+
+        await client.PutAsync("a", "1");
+        await watch.NextAsync();
+        await watch.NextAsync();
+        await cluster.Servers[0].Node.TakeSnapshotAsync(TestContext.Current.CancellationToken);
+
+        var (_, page) = await cluster.GetAsync(1, "/metrics");
+        Assert.Equal(1, ValueOf(page, "etcd_debugging_snap_save_total_duration_seconds_count"));
+        Assert.True(ValueOf(page, "etcd_debugging_snap_save_total_duration_seconds_sum") > 0);
+        Assert.Equal(1, ValueOf(page, Streams));
+        Assert.Equal(2, ValueOf(page, $"grpc_server_msg_received_total{{{Watch}}}"));
+        Assert.Equal(4, ValueOf(page, $"grpc_server_msg_sent_total{{{Watch}}}"));
+        watch.Dispose();
+        await cluster.GetUntilAsync(1, "/metrics", page => ValueOf(page, Streams) == 0);
+    }
+
+    [Theory]
+    [InlineData("0", "OK")]
+    [InlineData("1", "InvalidArgument")]
+    public async Task Of_the_invalid_stamps_only_the_retry_probe_counts_as_a_success(string session, string counted)
+    {
+        await using var cluster = new TestCluster(nodes: 1);
+        await cluster.StartAllAsync();
+        await cluster.GetUntilAsync(1, "/readyz", 200);
+        using var client = new EtcdClient(cluster.Url(1, "/"));
+
+        var (code, detail) = await EtcdClient.FailureOfAsync(
+            client.TxnAsync(new(), (KvorumMetadata.Session, session), (KvorumMetadata.Sequence, "0")));
+
+        Assert.Equal(GrpcStatusCode.InvalidArgument, code);
+        Assert.StartsWith(KvorumMetadata.Session, detail, StringComparison.Ordinal);
+        await cluster.GetUntilAsync(
+            1, "/metrics", page => ValueOf(page, $"grpc_server_handled_total{{{Txn},grpc_code=\"{counted}\"}}") == 1);
+    }
+
+    [Fact]
+    public async Task Without_a_quorum_only_the_linearizable_check_waits_for_a_read_that_times_out()
+    {
+        await using var cluster = new TestCluster(nodes: 2);
+        await cluster.StartAsync(cluster.Options(1));
+
+        Assert.Equal((200, 0, 0), await CheckAsync("serializable_read"));
+        Assert.Equal((200, 0, 0), await CheckAsync("data_corruption"));
+        Assert.Equal((503, 1, 1), await CheckAsync("linearizable_read"));
+
+        async Task<(int Status, double Slow, double Failed)> CheckAsync(string name)
+        {
+            var (status, _) = await cluster.GetAsync(1, $"/readyz/{name}");
+            var (_, page) = await cluster.GetAsync(1, "/metrics");
+            return (
+                status, ValueOf(page, "etcd_server_slow_read_indexes_total"),
+                ValueOf(page, "etcd_server_read_indexes_failed_total"));
+        }
+    }
+
+    [Theory]
+    [InlineData(500, false, 0, 0)]
+    [InlineData(500, true, 0, 0)]
+    [InlineData(501, false, 1, 0)]
+    [InlineData(501, true, 1, 1)]
+    public void A_short_timeout_of_a_client_is_no_slow_or_failed_read(
+        int milliseconds, bool timesOut, long slow, long failed)
+    {
+        var time = new FakeTimeProvider();
+        var metrics = new Node.NodeMetrics();
+        var completions = new Node.CompletionBatcher(null!, null!, time, metrics); // Only a flush needs those two.
+        var read = new Node.PendingRead(RequestGate.AnyKey, deadlineTick: 0, time.GetTimestamp());
+
+        time.Advance(TimeSpan.FromMilliseconds(milliseconds));
+        if (timesOut)
+        {
+            completions.Fail(read, new Node.ReadTimeoutException());
+        }
+        else
+        {
+            completions.Run(read);
+        }
+
+        Assert.Equal((slow, failed), (metrics.SlowReads, metrics.ReadsUnconfirmed));
+    }
+
+    [Fact]
+    public void Counting_a_transaction_allocates_nothing()
+    {
+        var counters = new Node.OperationCounters();
+        var read = new Kv.RangeResult(Kv.CommandStatus.Ok, 1, 0, [], 0, false);
+        var result = new Kv.CommandResult(Kv.CommandStatus.Ok, 1, 0, new Kv.TxnResult(true, [read]));
+        counters.CountIfTxn(result);
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        counters.CountIfTxn(result);
+        var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+
+        Assert.Equal((0, 2), (allocated, counters.Ranges));
     }
 
     [Fact]

@@ -68,6 +68,21 @@ public sealed partial class MetricsPageTests
     }
 
     [Fact]
+    public void Peers_revisions_and_slow_batches_have_the_names_of_etcd()
+    {
+        var metrics = new NodeMetrics();
+        metrics.RecordApply(TimeSpan.FromMilliseconds(100), isReplay: false);
+        metrics.RecordApply(TimeSpan.FromMilliseconds(101), isReplay: false);
+        metrics.RecordApply(TimeSpan.FromSeconds(5), isReplay: true);
+
+        AssertLines(
+            Render(new FakeKvorum(), metrics),
+            """etcd_network_active_peers{Local="1",Remote="2"} 1""",
+            """etcd_network_active_peers{Local="1",Remote="3"} 0""", "etcd_debugging_mvcc_current_revision 80",
+            "etcd_debugging_mvcc_compact_revision 10", "etcd_server_slow_apply_total 1");
+    }
+
+    [Fact]
     public void Label_values_are_escaped()
     {
         var page = Render(new FakeKvorum(), new NodeMetrics());

@@ -64,7 +64,7 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
                     examined = text.End;
                     if (isComplete)
                     {
-                        Counters?.CountReceived(text.Length);
+                        Counters?.CountReceived(text.Length, messages: scanner.HasText ? 1 : 0);
                         memory.ShrinkBody(text.Length * MemoryCosts.BodyCopies);
 
                         // Copy the text to a single array. Given segmented input, the parser would rent a buffer, and
@@ -90,6 +90,11 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     public override async ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser)
     {
         var request = await ReadAsync(parser, http.RequestAborted).ConfigureAwait(false);
+        if (request is null)
+        {
+            Counters?.CountReceived(bytes: 0);
+        }
+
         return request ?? parser.ParseFrom(ByteString.Empty);
     }
 
