@@ -21,8 +21,8 @@ internal static partial class Log
     public static partial void LeaseLost(this ILogger logger, string lease, string reason);
 
     [LoggerMessage(4004, LogLevel.Warning,
-        "Lease renewals are late, because the cluster is unavailable or the thread pool is busy. {Endpoint} did not "
-        + "take one sent outside the pool: {Problem}.")]
+        "Lease renewals are late, because the cluster is unavailable or the thread pool is busy. A renewal sent to "
+        + "{Endpoint} from a dedicated thread also failed: {Problem}.")]
     public static partial void BusyRenewalFailed(this ILogger logger, string endpoint, string problem);
 
     [LoggerMessage(4005, LogLevel.Error, "{Endpoint} refused the login of user {User}: {Problem}.")]

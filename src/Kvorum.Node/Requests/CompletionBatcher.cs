@@ -44,7 +44,7 @@ internal sealed class CompletionBatcher(
     {
         Interlocked.Increment(ref metrics.ReadsFailed);
         CountIfSlow(read);
-        if (error is not ReadTimeoutException || IsSlow(read))
+        if (error is not ReadTimeoutException || read.IsConfirmation || IsSlow(read))
         {
             Interlocked.Increment(ref metrics.ReadsUnconfirmed);
         }

@@ -33,6 +33,7 @@ public sealed class EtcdSurfaceTests : IDisposable
     {
         var numeric = (await FlagsAsync()).Where(flag => flag.IsNumeric).Select(flag => flag.Name).ToList();
         Assert.Contains("auth-token-ttl", numeric);
+        Assert.True(await EtcdStartsAsync("name=default"));
         string[] prefixes =
         [
             .. numeric, "auto-compaction-mode=revision auto-compaction-retention",
