@@ -139,6 +139,13 @@ internal static class CommandLine
             report($"I/O error: {e.Message}");
             return ExitCode.Failed;
         }
+        catch (Exception e) when (e.GetBaseException() is OutOfMemoryException)
+        {
+            // The runtime also throws this when it cannot start a thread.
+            report("kvorum: out of memory or threads (OutOfMemoryException). Check the limits on memory, address space "
+                + "(ulimit -v, LimitAS) and threads (ulimit -u, TasksMax, --pids-limit).");
+            return ExitCode.Broken;
+        }
 #pragma warning disable CA1031 // Top-level handler: any exception here is a bug, which has its own exit code.
         catch (Exception e)
 #pragma warning restore CA1031

@@ -1,3 +1,4 @@
+Kvorum.Commands.StandardStreams.OccupyClosed();
 Kvorum.Commands.InheritedSignals.Reset();
 Kvorum.Commands.WindowsConsole.Prepare();
 Kvorum.Cli.RuntimeSettings.RestartIfIgnored(args);

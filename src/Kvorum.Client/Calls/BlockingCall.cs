@@ -69,7 +69,7 @@ internal static class BlockingCall
 
     private static Socket Connect(Endpoint endpoint, TimeSpan limit)
     {
-        var addresses = endpoint.Address is { } one ? [one] : Dns.GetHostAddresses(endpoint.Url.IdnHost);
+        var addresses = endpoint.Target is { } one ? [one] : Dns.GetHostAddresses(endpoint.Url.IdnHost);
         foreach (var address in addresses)
         {
             var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true, Blocking = false };

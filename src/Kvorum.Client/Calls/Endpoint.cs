@@ -64,6 +64,9 @@ internal sealed class Endpoint : IDisposable
     {
         Url = url;
         _address = address;
+
+        // A wildcard host means this machine only if the caller named it. One that a member advertises does not.
+        Target = address ?? (options.Endpoints.Contains(url) ? EndpointUrl.LoopbackFor(url) : null);
         _time = options.Time;
         _diagnose = options.Diagnose;
         _certificateHint = url.Scheme == Uri.UriSchemeHttps
@@ -76,8 +79,11 @@ internal sealed class Endpoint : IDisposable
 
     public Uri Url { get; }
 
-    /// <summary>The IP address to connect to; null to resolve the host.</summary>
+    /// <summary>Which address of a <c>dns+</c> name this endpoint stands for; null for another URL.</summary>
     public IPAddress? Address => _address;
+
+    /// <summary>The IP address to connect to; null to resolve the host.</summary>
+    public IPAddress? Target { get; }
 
     /// <summary>
     /// Whether the server appears to be etcd: its last gRPC response lacked the Date header that every Kvorum node
@@ -453,13 +459,13 @@ internal sealed class Endpoint : IDisposable
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
-            if (_address is null)
+            if (Target is null)
             {
                 await socket.ConnectAsync(context.DnsEndPoint, cancel).ConfigureAwait(false);
             }
             else
             {
-                await socket.ConnectAsync(_address, Url.Port, cancel).ConfigureAwait(false);
+                await socket.ConnectAsync(Target, Url.Port, cancel).ConfigureAwait(false);
             }
 
             // Reading RemoteEndPoint throws if the connection was already reset. Trigger that here, because the HTTP

@@ -73,9 +73,15 @@ internal sealed class MessageReader<TResponse>(
     {
         if (HeaderOf(response, GrpcText.StatusHeader) is not { } status)
         {
+            var hint = (int)response.StatusCode switch
+            {
+                426 => "a proxy forwarded gRPC as HTTP/1; it must forward TCP or HTTP/2",
+                502 or 503 or 504 => "a proxy got no response from a node",
+                _ => "is this a node's client URL?",
+            };
             return response.StatusCode == HttpStatusCode.OK
                 ? (GrpcStatusCode.Unknown, "the response ended without a status")
-                : (GrpcStatusCode.Unavailable, $"HTTP status {(int)response.StatusCode}: is this a node's client URL?");
+                : (GrpcStatusCode.Unavailable, $"HTTP status {(int)response.StatusCode}: {hint}");
         }
 
         var code = int.TryParse(status, NumberStyles.None, CultureInfo.InvariantCulture, out var number)

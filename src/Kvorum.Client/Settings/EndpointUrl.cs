@@ -23,6 +23,14 @@ internal static class EndpointUrl
     /// <summary>Whether the host is a loopback or wildcard address, and so refers to this machine.</summary>
     public static bool IsLocal(Uri url) => url.IsLoopback || url.Host is "0.0.0.0" or "[::]";
 
+    /// <summary>The loopback address that a wildcard host stands for, as in Go; null for any other host.</summary>
+    public static IPAddress? LoopbackFor(Uri url) => url.Host switch
+    {
+        "0.0.0.0" => IPAddress.Loopback,
+        "[::]" => IPAddress.IPv6Loopback,
+        _ => null,
+    };
+
     /// <summary>
     /// If the URL specifies no port, returns a warning that names the port that will be used; otherwise null.
     /// </summary>

@@ -41,6 +41,23 @@ internal static partial class StandardStreams
     /// </summary>
     private static short Wanted => OperatingSystem.IsMacOS() ? Writable : default;
 
+    /// <summary>
+    /// Opens /dev/null for each standard stream that the parent process closed. Otherwise the next file or pipe would
+    /// get the stream's descriptor, and with it the log. Call it before opening anything.
+    /// </summary>
+    public static void OccupyClosed()
+    {
+        const int ReadWrite = 2;
+        const short NotOpen = 0x20; // POLLNVAL.
+        for (var file = Input; file <= Error && OperatingSystem.IsLinux(); file++)
+        {
+            if (Poll(file, Wanted) == NotOpen)
+            {
+                _ = Open("/dev/null", ReadWrite); // It takes the lowest free descriptor.
+            }
+        }
+    }
+
     /// <summary>Returns whether Enter was pressed since the last call, and discards the typed input.</summary>
     /// <remarks>
     /// On Unix this does not use Console.ReadKey, because that depends on a terminal mode which is lost when the shell
@@ -110,6 +127,10 @@ internal static partial class StandardStreams
     [LibraryImport("libc", EntryPoint = "poll")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial int Poll(ref PollState files, nuint count, int timeoutMilliseconds);
+
+    [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int Open(string path, int flags);
 
     [LibraryImport("libc", EntryPoint = "read")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]

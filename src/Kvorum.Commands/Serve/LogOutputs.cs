@@ -27,9 +27,15 @@ internal static class LogOutputs
     {
         try
         {
-            var write = WriterOf(output);
-            write([]);
-            return write;
+            var file = output is StandardError or StandardOutput ? null : OpenFile(output);
+            if (file is { CanSeek: false })
+            {
+                // Keep a named pipe open, because its reader exits when the last writer closes it.
+                return bytes => file.Write(bytes);
+            }
+
+            file?.Dispose();
+            return WriterOf(output);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -47,8 +53,10 @@ internal static class LogOutputs
     /// </summary>
     private static void Append(string path, byte[] bytes)
     {
-        using var file = new FileStream(
-            path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+        using var file = OpenFile(path);
         file.Write(bytes);
     }
+
+    private static FileStream OpenFile(string path) =>
+        new(path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
 }

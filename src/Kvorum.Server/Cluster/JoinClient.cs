@@ -28,7 +28,13 @@ internal sealed class JoinClient(ServerOptions options, ILogger logger, TimeProv
     public async Task<MemberMetadata> JoinAsync(ServerTls tls, CancellationToken cancel)
     {
         using var http = MemberClient.Create(MemberClient.NewHandler(tls), options.Auth);
-        return await JoinAsync(http, options.JoinUrls, root: null, cancel).ConfigureAwait(false);
+        Uri[] urls =
+        [
+            .. options.JoinUrls.Select(url => Client.EndpointUrl.LoopbackFor(url) is { } loopback
+                ? new UriBuilder(url) { Host = loopback.ToString() }.Uri
+                : url),
+        ];
+        return await JoinAsync(http, urls, root: null, cancel).ConfigureAwait(false);
     }
 
     /// <param name="root">
