@@ -136,7 +136,8 @@ internal static class CommandLine
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            report($"I/O error: {e.Message}");
+            var hint = e is FileNotFoundException && !Directory.Exists(".") ? " The working directory is gone." : "";
+            report($"I/O error: {e.Message}{hint}");
             return ExitCode.Failed;
         }
         catch (Exception e) when (e.GetBaseException() is OutOfMemoryException)

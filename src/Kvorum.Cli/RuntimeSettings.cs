@@ -4,15 +4,13 @@ using Kvorum.Commands.Serve;
 
 namespace Kvorum.Cli;
 
-/// <summary>
-/// Makes GC settings with a 0x prefix, such as DOTNET_GCHeapHardLimit=0xC000000, work under Native AOT. That runtime,
-/// unlike the regular one, silently ignores such values, so a node would exceed its memory limit.
-/// </summary>
+/// <summary>Corrects the environment variables that the runtime depends on.</summary>
 internal static partial class RuntimeSettings
 {
     /// <summary>
     /// Re-executes this program with the 0x prefixes removed from the values of DOTNET_GC environment variables. It
-    /// does nothing if no value has such a prefix.
+    /// does nothing if no value has such a prefix. Native AOT, unlike the regular runtime, silently ignores a value
+    /// such as DOTNET_GCHeapHardLimit=0xC000000, so a node would exceed its memory limit.
     /// </summary>
     public static void RestartIfIgnored(string[] args)
     {
@@ -36,6 +34,20 @@ internal static partial class RuntimeSettings
             && Execute(program, [EtcdCommandLine.IsProgramNamedEtcd() ? "etcd" : program, .. args, null]) < 0)
         {
             Console.Error.WriteLine("kvorum: warning: DOTNET_GC values that start with 0x are ignored; omit the 0x.");
+        }
+    }
+
+    /// <summary>
+    /// Sets HOME to "/" for a user without a home directory, as container runtimes do. Otherwise the runtime throws
+    /// whenever it builds a certificate chain.
+    /// </summary>
+    public static void ProvideHome()
+    {
+        if (OperatingSystem.IsLinux() && string.IsNullOrEmpty(Environment.GetEnvironmentVariable("HOME"))
+            && Environment.GetFolderPath(
+                Environment.SpecialFolder.UserProfile, Environment.SpecialFolderOption.DoNotVerify) is "" or "/")
+        {
+            Environment.SetEnvironmentVariable("HOME", "/");
         }
     }
 

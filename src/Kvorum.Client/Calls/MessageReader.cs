@@ -39,7 +39,9 @@ internal sealed class MessageReader<TResponse>(
         {
             throw new GrpcException(
                 GrpcStatusCode.Internal,
-                $"Invalid response: expected uncompressed gRPC messages of at most {MessageBytesMax} bytes.");
+                response.StatusCode == HttpStatusCode.OK
+                    ? $"Invalid response: expected uncompressed gRPC messages of at most {MessageBytesMax} bytes."
+                    : Status().Detail);
         }
 
         var body = ArrayPool<byte>.Shared.Rent((int)length);
@@ -75,8 +77,9 @@ internal sealed class MessageReader<TResponse>(
         {
             var hint = (int)response.StatusCode switch
             {
+                413 => "a proxy may limit the size of requests",
                 426 => "a proxy forwarded gRPC as HTTP/1; it must forward TCP or HTTP/2",
-                502 or 503 or 504 => "a proxy got no response from a node",
+                502 or 503 or 504 => "a proxy may have had no response from a node",
                 _ => "is this a node's client URL?",
             };
             return response.StatusCode == HttpStatusCode.OK

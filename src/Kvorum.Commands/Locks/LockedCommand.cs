@@ -28,6 +28,7 @@ internal static partial class LockedCommand
         using var interrupt = Ignore(PosixSignal.SIGINT);
         using var quit = Ignore(PosixSignal.SIGQUIT);
         using var hangUp = Ignore(PosixSignal.SIGHUP);
+        using var unused = new UnusedSignals();
 
         // Release the lock while they are still ignored, because a closed terminal sends SIGHUP twice.
         await using var release = held.ConfigureAwait(false);

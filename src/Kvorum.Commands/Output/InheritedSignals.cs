@@ -41,23 +41,6 @@ internal static partial class InheritedSignals
         _ = ChangeMask(unblock, signals, 0); // It fails only for an unknown operation.
     }
 
-    /// <summary>
-    /// Ignores SIGUSR1, SIGUSR2 and SIGALRM, as etcd does. Scripts that rotate logs send them, and by default they kill
-    /// the process. It acts only on Linux, because the runtime uses SIGUSR1 on macOS.
-    /// </summary>
-    public static void IgnoreUnused()
-    {
-        const int User1 = 10;
-        const int User2 = 12;
-        const int Alarm = 14;
-        if (OperatingSystem.IsLinux())
-        {
-            SetHandler(User1, Ignore);
-            SetHandler(User2, Ignore);
-            SetHandler(Alarm, Ignore);
-        }
-    }
-
     [LibraryImport("libc", EntryPoint = "sigprocmask")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial int ChangeMask(int how, ReadOnlySpan<nint> signals, nint none);

@@ -47,13 +47,15 @@ internal static partial class StandardStreams
     /// </summary>
     public static void OccupyClosed()
     {
-        const int ReadWrite = 2;
+        const int ReadOnly = 0;
+        const int WriteOnly = 1;
         const short NotOpen = 0x20; // POLLNVAL.
         for (var file = Input; file <= Error && OperatingSystem.IsLinux(); file++)
         {
             if (Poll(file, Wanted) == NotOpen)
             {
-                _ = Open("/dev/null", ReadWrite); // It takes the lowest free descriptor.
+                // This takes the lowest free descriptor. Reading stdin and writing stdout still fail.
+                _ = Open("/dev/null", file == Output ? ReadOnly : WriteOnly);
             }
         }
     }

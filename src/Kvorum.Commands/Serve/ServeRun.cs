@@ -45,7 +45,7 @@ internal static class ServeRun
     {
         // Raise the open-file limit. Unlike the regular runtime, Native AOT leaves it at the default of 1,024.
         FileDescriptors.RaiseLimit();
-        InheritedSignals.IgnoreUnused();
+        using var unused = new UnusedSignals();
         var stop = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var terminate = OnSignal(PosixSignal.SIGTERM, "SIGTERM", stop);
         using var interrupt = OnSignal(PosixSignal.SIGINT, "SIGINT", stop);

@@ -61,7 +61,7 @@ internal static class IdentityProbe
         }
         catch (Exception error) when (error is OperationCanceledException or ArgumentException)
         {
-            return null; // A backup may list an address that cannot be dialled, such as 0.0.0.0.
+            return null; // A backup may list an address that cannot be dialled.
         }
     }
 }

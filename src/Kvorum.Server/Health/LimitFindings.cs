@@ -1,7 +1,8 @@
 namespace Kvorum.Server.Doctor;
 
 /// <summary>
-/// Diagnoses operating system limits that a node is about to reach. Only the node itself can see them.
+/// Diagnoses operating system limits that a node is about to reach, and the loss of its directory. Only the node itself
+/// can see them.
 /// </summary>
 internal static class LimitFindings
 {
@@ -27,6 +28,15 @@ internal static class LimitFindings
         {
             Nodes = [node],
         };
+
+    public static Finding OfMissingData(string node) => new(
+        Severity.Weak, "data-directory-missing",
+        $"The data directory of {node} was deleted, moved or made unreadable. A restart may lose the node's data.",
+        "Put it back if you can. Otherwise let the node join empty or, if no majority has the data, copy the keys "
+            + "before it stops.")
+    {
+        Nodes = [node],
+    };
 
     public static Finding? OfInodes(string node, ulong? free) => free is not < FreeInodesMin ? null : new Finding(
         Severity.Weak, "few-inodes",

@@ -15,6 +15,7 @@ internal sealed partial class SelfCheck(
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly long _startedAt = context.Time.GetTimestamp();
+    private readonly bool _hadMemberFile = HasMemberFile(context.Options);
     private readonly GrowthTrend _data = new();
     private readonly GrowthTrend _disk = new();
 
@@ -49,6 +50,9 @@ internal sealed partial class SelfCheck(
         }
     }
 
+    private static bool HasMemberFile(ServerOptions options) =>
+        File.Exists(Path.Combine(options.DataPath, DataPathCheck.MemberFileName));
+
     private void Check()
     {
         var own = StatusRoutes.OwnReport(context, sources, _forecasts);
@@ -82,6 +86,7 @@ internal sealed partial class SelfCheck(
         [
             LimitFindings.OfConnections(node, count, countMax, openFilesMax),
             LimitFindings.OfInodes(node, DiskSpace.FreeInodesOf(context.Options.DataPath)),
+            _hadMemberFile && !HasMemberFile(context.Options) ? LimitFindings.OfMissingData(node) : null,
         ];
         return found.OfType<Finding>();
     }

@@ -75,8 +75,8 @@ internal static class SettingFindings
             : new Finding(
                 Severity.Advice, "clocks-apart",
                 $"The clock of {fastest.Name} is {apart.TotalSeconds:0.0} s ahead of {slowest.Name} "
-                    + $"(±{error.TotalSeconds:0.000} s). This affects log timestamps and certificate validation, but "
-                    + "not elections, leases or data.",
+                    + $"(±{error.TotalSeconds:0.000} s). This affects log timestamps and the expiry of tokens and "
+                    + "certificates, but not elections, leases or data.",
                 "Synchronize all machines with the same time source (NTP, chrony).")
             {
                 Nodes = [slowest.Name, fastest.Name],

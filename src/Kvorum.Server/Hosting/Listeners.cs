@@ -217,7 +217,9 @@ internal static class Listeners
     /// <summary>Creates a builder that ignores configuration files, the environment and signals.</summary>
     private static WebApplicationBuilder EmptyBuilder(ILoggerFactory loggers)
     {
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        // Nothing is served from the content root. Its default, the working directory, may be deleted or unreadable.
+        var root = OperatingSystem.IsWindows() ? null : "/";
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ContentRootPath = root });
         builder.WebHost.UseKestrelCore();
         builder.Services.AddLogging();
         builder.Services.AddSingleton<ILoggerFactory>(new QuietHostLoggers(loggers));

@@ -31,8 +31,11 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
     /// Connects, sends this node's encoded hello (<paramref name="speaker"/>), and validates the response.
     /// </summary>
     /// <exception cref="PeerRefusedException">The peer refused this node, or this node refused the peer.</exception>
-    public async Task<DialledPeer> ConnectAsync(byte[] speaker, CancellationToken cancel)
+    /// <exception cref="OperationCanceledException">The handshake timed out, or the node is stopping.</exception>
+    public async Task<DialledPeer> ConnectAsync(byte[] speaker, CancellationToken stop)
     {
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var cancel = deadline.Token;
         var (socket, address) = SocketUrl.ForDialing(url);
         Stream? stream = null;
         try
@@ -40,7 +43,8 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
             PeerSocketOptions.Apply(socket);
 
             // The name is resolved at each attempt: addresses may move while this process lives.
-            await SocketUrl.ConnectAsync(socket, address, cancel).ConfigureAwait(false);
+            await SocketUrl.ConnectAsync(socket, address, () => deadline.CancelAfter(own.HandshakeTimeout), cancel)
+                .ConfigureAwait(false);
             var transport = new NetworkStream(socket, ownsSocket: true);
             stream = await TlsClient.SecureAsync(transport, url, own.Tls, cancel).ConfigureAwait(false);
             await stream.WriteAsync(speaker, cancel).ConfigureAwait(false);

@@ -31,13 +31,14 @@ internal static class PeerHttp
         Uri url, LiveCredentials credentials, Func<ReceivedHello, bool> isExpected, CancellationToken cancel)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        deadline.CancelAfter(PeerLimits.HandshakeTimeout);
         var (socket, address) = SocketUrl.ForDialing(url);
         IDisposable? unfinished = socket;
         try
         {
             PeerSocketOptions.Apply(socket);
-            await SocketUrl.ConnectAsync(socket, address, deadline.Token).ConfigureAwait(false);
+            await SocketUrl
+                .ConnectAsync(socket, address, () => deadline.CancelAfter(PeerLimits.HandshakeTimeout), deadline.Token)
+                .ConfigureAwait(false);
             var stream = await TlsClient
                 .SecureAsync(new NetworkStream(socket, ownsSocket: true), url, credentials, deadline.Token)
                 .ConfigureAwait(false);

@@ -110,10 +110,8 @@ internal sealed partial class PeerLink
         DialledPeer dialled;
         try
         {
-            using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);
-            deadline.CancelAfter(_transport.Options.HandshakeTimeout);
             var speaker = _transport.SpeakerTo(gate, _peer.Node, isReverse: true);
-            dialled = await new PeerDial(_peer, url, _transport.Options, gate).ConnectAsync(speaker, deadline.Token)
+            dialled = await new PeerDial(_peer, url, _transport.Options, gate).ConnectAsync(speaker, stop)
                 .ConfigureAwait(false);
         }
         catch (Exception error) when (error is PeerRefusedException or SocketException or IOException

@@ -325,13 +325,11 @@ internal sealed partial class PeerLink
 
         var url = urls[_failedDials % urls.Length];
         var failures = url == peer.PeerUrl ? _dialFailures : url == _configuredUrl ? null : _suggestionFailures;
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        deadline.CancelAfter(_transport.Options.HandshakeTimeout);
         var dial = new PeerDial(peer, url, _transport.Options, gate);
         try
         {
             var speaker = _transport.SpeakerTo(gate, peer.Node);
-            var (socket, stream, _, received) = await dial.ConnectAsync(speaker, deadline.Token).ConfigureAwait(false);
+            var (socket, stream, _, received) = await dial.ConnectAsync(speaker, stop).ConfigureAwait(false);
             _isRefusedAsStranger = false;
             _hasConnected = true;
             _dialledProcess = received.Process;

@@ -45,6 +45,9 @@ internal static class PeerLimits
     /// <summary>The total time allowed for connecting and exchanging handshake messages.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
+    /// <summary>The limit for resolving a peer's name. By default, each silent name server costs 5 s.</summary>
+    public static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(12);
+
     public static readonly TimeSpan BackOffMin = TimeSpan.FromMilliseconds(20);
 
     public static readonly TimeSpan BackOffMax = TimeSpan.FromSeconds(1);

@@ -36,10 +36,43 @@ internal static class SocketUrl
         : (new(SocketType.Stream, ProtocolType.Tcp), new DnsEndPoint(url.IdnHost, url.Port));
 
     /// <summary>
-    /// Connects a socket. Unlike <c>Socket.ConnectAsync</c>, it can be cancelled during DNS resolution, which .NET
-    /// cannot interrupt on Unix and which can take tens of seconds. After a cancellation, the caller must dispose the
-    /// socket.
+    /// Connects a socket to a peer. Unlike <c>Socket.ConnectAsync</c>, it can be cancelled during DNS resolution, which
+    /// .NET cannot interrupt on Unix and which can take tens of seconds.
     /// </summary>
-    public static Task ConnectAsync(Socket socket, EndPoint address, CancellationToken cancel) =>
-        socket.ConnectAsync(address, cancel).AsTask().WaitAsync(cancel);
+    /// <param name="onResolved">Starts the caller's time limit, which a slow name server must not use up.</param>
+    public static async Task ConnectAsync(Socket socket, EndPoint address, Action onResolved, CancellationToken cancel)
+    {
+        if (address is DnsEndPoint named)
+        {
+            var addresses = await ResolveAsync(named.Host, cancel).ConfigureAwait(false);
+            onResolved();
+            await socket.ConnectAsync(addresses, named.Port, cancel).ConfigureAwait(false);
+        }
+        else
+        {
+            onResolved();
+            await socket.ConnectAsync(address, cancel).ConfigureAwait(false);
+        }
+    }
+
+    private static async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancel)
+    {
+        if (host is "0.0.0.0" or "::")
+        {
+            throw new IOException($"{host} names no machine; set the member's peer URL with 'kvorum member update'");
+        }
+
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        deadline.CancelAfter(PeerLimits.LookupTimeout);
+        try
+        {
+            var found = await Dns.GetHostAddressesAsync(host, deadline.Token).WaitAsync(deadline.Token)
+                .ConfigureAwait(false);
+            return found.Length > 0 ? found : throw new SocketException((int)SocketError.NoData);
+        }
+        catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
+        {
+            throw new IOException($"no response within {PeerLimits.LookupTimeout.TotalSeconds} s from a name server");
+        }
+    }
 }
