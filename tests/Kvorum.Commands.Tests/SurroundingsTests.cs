@@ -1,11 +1,9 @@
 using Google.Protobuf.WellKnownTypes;
 using Kvorum.Client;
-using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Commands.Tests;
 
 /// <summary>A node among start scripts, log rotation, name servers and proxies.</summary>
-[NeedsLinux("Uses Linux's signals and a shell.")]
 [Trait("Campaign", "sample")]
 public sealed class SurroundingsTests : IDisposable
 {
@@ -15,10 +13,13 @@ public sealed class SurroundingsTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
-    public async Task A_node_logs_to_a_named_pipe_and_ignores_the_signals_of_log_rotation()
+    public async Task Log_rotation_by_pipe_or_signal_ends_neither_a_node_nor_a_lock()
     {
         using var node = Shell($"mkfifo log; cat log & {Serve(_port)} --log-outputs log");
         await PutAsync("127.0.0.1", _port);
+        using var locked = Shell(
+            $"exec \"$0\" lock job --timeout 60s --endpoints 127.0.0.1:{_port} -- sh -c 'kill -s USR1 $PPID; exit 7'");
+        Assert.Equal(7, await locked.WaitForExitAsync(Wait.Usual));
         foreach (var name in (string[])["USR1", "USR2", "ALRM", "TERM"])
         {
             using var kill = Shell($"kill -s {name} {node.Pid}");
@@ -62,30 +63,29 @@ public sealed class SurroundingsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_peer_is_dialled_although_its_lookup_outlasts_the_limit_of_a_handshake()
+    public async Task A_peer_is_dialled_at_its_second_address_after_a_slow_lookup()
     {
         Tool.Require("nft", "Debian package nftables");
-        Assert.SkipUnless(Environment.IsPrivilegedProcess, "Needs root.");
-        await File.WriteAllTextAsync(_directory.At("script"), $$"""
-            set -e
-            printf 'nameserver 127.0.0.1\nsearch .\noptions timeout:6 attempts:1\n' > resolv.conf
-            echo 'hosts: dns files' > nsswitch.conf
-            printf '127.0.0.2 b.test\n127.0.0.3 b.test\n' > hosts
-            for file in resolv.conf nsswitch.conf hosts; do mount --bind $file /etc/$file; done
-            ip link set lo up
-            nft 'table ip silent { chain input { type filter hook input priority 0; udp dport 53 drop; }; }'
-            {{ServeBeside("b.test")}}
-            """);
-        using var node = Shell("exec unshare --net --mount sh -c '. ./script' \"$0\"");
-        await LogsAsync(node, "Connection refused");
+
+        // A lookup takes 6 s: the resolver tries the name, and then the name in its search domain.
+        using var node = Isolated(
+            "nft 'table ip silent { chain input { type filter hook input priority 0; udp dport 53 drop; }; }'\n"
+                + ServeBeside("b.test"),
+            ("resolv.conf", "nameserver 127.0.0.1\nsearch .\noptions timeout:3 attempts:1\n"),
+            ("nsswitch.conf", "hosts: dns files\n"), ("hosts", "::1 b.test\n127.0.0.1 b.test\n"));
+        await LogsAsync(node, "Data directory");
+        using var peer = Shell($"exec nsenter --target {node.Pid} --net sh -c '{Serve(_port + 2)}' \"$0\"");
+
+        // The peer belongs to another cluster, so its refusal shows that it was reached.
+        await LogsAsync(node, "refused this node");
     }
 
     [Fact]
     public async Task A_user_without_a_home_directory_can_use_TLS()
     {
-        Assert.SkipUnless(Environment.IsPrivilegedProcess, "Needs root.");
-        using var node = Shell("unset HOME; exec unshare --map-user 54321 \"$0\" serve --auto-tls "
-            + "--listen-client-urls https://127.0.0.1:0 --listen-peer-urls http://127.0.0.1:0");
+        using var node = Isolated(
+            "unset HOME; exec \"$0\" serve --auto-tls --listen-client-urls https://127.0.0.1:2379",
+            ("passwd", ""), ("nsswitch.conf", "passwd: files\n"));
         await LogsAsync(node, "serves clients at https");
     }
 
@@ -99,10 +99,10 @@ public sealed class SurroundingsTests : IDisposable
         using var node = Shell($"{Leave}; {Serve(_port)} --data-dir \"$1/data\"");
         await PutAsync("127.0.0.1", _port);
         using var http = new HttpClient();
-        var status = await http.GetStringAsync(new Uri($"http://127.0.0.1:{_port}/v1/status"));
-        Assert.DoesNotContain("data-directory-missing", status, StringComparison.Ordinal);
+        var status = new Uri($"http://127.0.0.1:{_port}/admin/status");
+        Assert.DoesNotContain("data-directory-missing", await http.GetStringAsync(status), StringComparison.Ordinal);
         File.Delete(_directory.At("data/member.json"));
-        await LogsAsync(node, "Problem data-directory-missing");
+        Assert.Contains("data-directory-missing", await http.GetStringAsync(status), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -115,7 +115,8 @@ public sealed class SurroundingsTests : IDisposable
         using var response = new HttpResponseMessage((System.Net.HttpStatusCode)status);
         using var page = new MemoryStream("<html>"u8.ToArray());
         var reader = new MessageReader<Empty>(response, page, Empty.Parser);
-        var error = await Assert.ThrowsAsync<GrpcException>(async () => await reader.ReadAsync(default));
+        var error = await Assert.ThrowsAnyAsync<Exception>(async () => await reader.ReadAsync(default));
+        Assert.Equal("GrpcException", error.GetType().Name);
         Assert.Contains(cause, error.Message, StringComparison.Ordinal);
     }
 
@@ -134,6 +135,21 @@ public sealed class SurroundingsTests : IDisposable
     private string ServeBeside(string host) => $"{Serve(_port)} --allow-insecure "
         + $"--initial-cluster n{_port}=http://127.0.0.1:{_port + 1},b=http://{host}:{_port + 3}";
 
-    private KvorumProcess Shell(string script) => KvorumProcess.Start(
-        "sh", ["-c", $"cd \"$1\"; {script}", KvorumProcess.Binary, _directory.Path], new Dictionary<string, string>());
+    /// <summary>Runs a script in its own network, with the given files in place of those in /etc.</summary>
+    private KvorumProcess Isolated(string script, params (string Name, string Text)[] files)
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "Needs root.");
+        Array.ForEach(files, file => File.WriteAllText(_directory.At(file.Name), file.Text));
+        File.WriteAllLines(
+            _directory.At("script"),
+            ["ip link set lo up", .. files.Select(file => $"mount --bind {file.Name} /etc/{file.Name}"), script]);
+        return Shell("exec unshare --net --mount sh -ec '. ./script' \"$0\"");
+    }
+
+    private KvorumProcess Shell(string script)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Needs Linux's signals and a shell.");
+        string[] arguments = ["-c", $"cd \"$1\"; {script}", KvorumProcess.Binary, _directory.Path];
+        return KvorumProcess.Start("sh", arguments, new Dictionary<string, string>());
+    }
 }

@@ -32,8 +32,8 @@ internal static class LimitFindings
     public static Finding OfMissingData(string node) => new(
         Severity.Weak, "data-directory-missing",
         $"The data directory of {node} was deleted, moved or made unreadable. A restart may lose the node's data.",
-        "Put it back if you can. Otherwise let the node join empty or, if no majority has the data, copy the keys "
-            + "before it stops.")
+        "Put it back if you can. Otherwise restart the node with --join. If no other member has the data, first "
+            + "export the keys for 'kvorum load': etcdctl get '' --prefix -w json.")
     {
         Nodes = [node],
     };

@@ -36,15 +36,12 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var cancel = deadline.Token;
-        var (socket, address) = SocketUrl.ForDialing(url);
+
+        // The name is resolved at each attempt: addresses may move while this process lives.
+        var socket = await PeerSocket.ConnectAsync(url, deadline, own.HandshakeTimeout).ConfigureAwait(false);
         Stream? stream = null;
         try
         {
-            PeerSocketOptions.Apply(socket);
-
-            // The name is resolved at each attempt: addresses may move while this process lives.
-            await SocketUrl.ConnectAsync(socket, address, () => deadline.CancelAfter(own.HandshakeTimeout), cancel)
-                .ConfigureAwait(false);
             var transport = new NetworkStream(socket, ownsSocket: true);
             stream = await TlsClient.SecureAsync(transport, url, own.Tls, cancel).ConfigureAwait(false);
             await stream.WriteAsync(speaker, cancel).ConfigureAwait(false);

@@ -31,14 +31,12 @@ internal static class PeerHttp
         Uri url, LiveCredentials credentials, Func<ReceivedHello, bool> isExpected, CancellationToken cancel)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        var (socket, address) = SocketUrl.ForDialing(url);
-        IDisposable? unfinished = socket;
+        IDisposable? unfinished = null;
         try
         {
-            PeerSocketOptions.Apply(socket);
-            await SocketUrl
-                .ConnectAsync(socket, address, () => deadline.CancelAfter(PeerLimits.HandshakeTimeout), deadline.Token)
+            var socket = await PeerSocket.ConnectAsync(url, deadline, PeerLimits.HandshakeTimeout)
                 .ConfigureAwait(false);
+            unfinished = socket;
             var stream = await TlsClient
                 .SecureAsync(new NetworkStream(socket, ownsSocket: true), url, credentials, deadline.Token)
                 .ConfigureAwait(false);

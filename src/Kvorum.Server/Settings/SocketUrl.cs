@@ -34,45 +34,4 @@ internal static class SocketUrl
         ? (new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified),
             new UnixDomainSocketEndPoint(PathOf(url)))
         : (new(SocketType.Stream, ProtocolType.Tcp), new DnsEndPoint(url.IdnHost, url.Port));
-
-    /// <summary>
-    /// Connects a socket to a peer. Unlike <c>Socket.ConnectAsync</c>, it can be cancelled during DNS resolution, which
-    /// .NET cannot interrupt on Unix and which can take tens of seconds.
-    /// </summary>
-    /// <param name="onResolved">Starts the caller's time limit, which a slow name server must not use up.</param>
-    public static async Task ConnectAsync(Socket socket, EndPoint address, Action onResolved, CancellationToken cancel)
-    {
-        if (address is DnsEndPoint named)
-        {
-            var addresses = await ResolveAsync(named.Host, cancel).ConfigureAwait(false);
-            onResolved();
-            await socket.ConnectAsync(addresses, named.Port, cancel).ConfigureAwait(false);
-        }
-        else
-        {
-            onResolved();
-            await socket.ConnectAsync(address, cancel).ConfigureAwait(false);
-        }
-    }
-
-    private static async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancel)
-    {
-        if (host is "0.0.0.0" or "::")
-        {
-            throw new IOException($"{host} names no machine; set the member's peer URL with 'kvorum member update'");
-        }
-
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        deadline.CancelAfter(PeerLimits.LookupTimeout);
-        try
-        {
-            var found = await Dns.GetHostAddressesAsync(host, deadline.Token).WaitAsync(deadline.Token)
-                .ConfigureAwait(false);
-            return found.Length > 0 ? found : throw new SocketException((int)SocketError.NoData);
-        }
-        catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
-        {
-            throw new IOException($"no response within {PeerLimits.LookupTimeout.TotalSeconds} s from a name server");
-        }
-    }
 }
