@@ -98,11 +98,16 @@ public sealed class SurroundingsTests : IDisposable
 
         using var node = Shell($"{Leave}; {Serve(_port)} --data-dir \"$1/data\"");
         await PutAsync("127.0.0.1", _port);
-        using var http = new HttpClient();
-        var status = new Uri($"http://127.0.0.1:{_port}/admin/status");
-        Assert.DoesNotContain("data-directory-missing", await http.GetStringAsync(status), StringComparison.Ordinal);
+        Assert.DoesNotContain("was deleted", await DoctorAsync(), StringComparison.Ordinal);
         File.Delete(_directory.At("data/member.json"));
-        Assert.Contains("data-directory-missing", await http.GetStringAsync(status), StringComparison.Ordinal);
+        Assert.Contains("was deleted", await DoctorAsync(), StringComparison.Ordinal);
+
+        async Task<string> DoctorAsync()
+        {
+            using var doctor = await KvorumProcess.RunAsync(
+                ["doctor", "--endpoints", $"127.0.0.1:{_port}", "--timeout", "25s"]);
+            return doctor.Output;
+        }
     }
 
     [Theory]
@@ -115,7 +120,8 @@ public sealed class SurroundingsTests : IDisposable
         using var response = new HttpResponseMessage((System.Net.HttpStatusCode)status);
         using var page = new MemoryStream("<html>"u8.ToArray());
         var reader = new MessageReader<Empty>(response, page, Empty.Parser);
-        var error = await Assert.ThrowsAnyAsync<Exception>(async () => await reader.ReadAsync(default));
+        var error = await Assert.ThrowsAnyAsync<Exception>(
+            async () => await reader.ReadAsync(TestContext.Current.CancellationToken));
         Assert.Equal("GrpcException", error.GetType().Name);
         Assert.Contains(cause, error.Message, StringComparison.Ordinal);
     }
