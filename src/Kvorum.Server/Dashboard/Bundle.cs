@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Server.Rest;
@@ -14,7 +15,7 @@ internal static class Bundle
 {
     public const string PageName = "index.html";
 
-    private const string ResourcePrefix = "Kvorum.Server.Dashboard.Assets/";
+    private const string ResourceName = "Kvorum.Server.Dashboard.zip";
 
     private static readonly FrozenDictionary<string, Asset> Files = Load();
 
@@ -51,19 +52,16 @@ internal static class Bundle
 
     private static FrozenDictionary<string, Asset> Load()
     {
-        var assembly = typeof(Bundle).Assembly;
+        using var archive = new ZipArchive(typeof(Bundle).Assembly.GetManifestResourceStream(ResourceName)
+            ?? throw new InvalidOperationException($"The resource {ResourceName} is missing from the assembly."));
         var files = new Dictionary<string, Asset>(StringComparer.Ordinal);
-        foreach (var resource in assembly.GetManifestResourceNames())
+        foreach (var entry in archive.Entries)
         {
-            if (resource.StartsWith(ResourcePrefix, StringComparison.Ordinal))
-            {
-                using var stream = assembly.GetManifestResourceStream(resource)
-                    ?? throw new InvalidOperationException($"The resource {resource} is missing from the assembly.");
-                var bytes = new byte[stream.Length];
-                stream.ReadExactly(bytes);
-                var name = resource[ResourcePrefix.Length..].Replace('\\', '/');
-                files.Add(name, AssetOf(name, bytes));
-            }
+            using var stream = entry.Open();
+            var bytes = new byte[entry.Length];
+            stream.ReadExactly(bytes);
+            var name = entry.FullName.Replace('\\', '/');
+            files.Add(name, AssetOf(name, bytes));
         }
 
         return files.ToFrozenDictionary(StringComparer.Ordinal);
