@@ -15,11 +15,14 @@ public sealed partial class KvorumClient
     }
 
     /// <summary>
-    /// Reads the TTL, in seconds, with which a lease was granted. This works even if the TTL has run out but the lease
-    /// has not been revoked yet. Returns 0 if the lease does not exist.
+    /// Reads a lease's granted and remaining TTL, in seconds. This works even if the TTL has run out but the lease has
+    /// not been revoked yet. The granted TTL is 0 if the lease does not exist.
     /// </summary>
-    internal async Task<long> ReadGrantedSecondsAsync(long id, CancellationToken cancel) =>
-        (await _invoker.ReadAsync(
+    internal async Task<(long Granted, long Remaining)> ReadLeaseSecondsAsync(long id, CancellationToken cancel)
+    {
+        var response = await _invoker.ReadAsync(
             EtcdMethods.LeaseTimeToLive, new V3.LeaseTimeToLiveRequest { ID = id }, timeout: null, cancel)
-            .ConfigureAwait(false)).GrantedTTL;
+            .ConfigureAwait(false);
+        return (response.GrantedTTL, response.TTL);
+    }
 }

@@ -73,6 +73,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         {
             var revision = await SourceRevisionAsync(cancel).ConfigureAwait(false);
             var quiet = Task.Delay(quietTime, cancel);
+            var sample = source.SampleLeasesAsync(quietTime, cancel);
             await Task.WhenAll(quiet, CatchUpAsync(revision, cancel), UpdateAuthAsync(mustBeExact: true, cancel))
                 .ConfigureAwait(false);
             var leases = await source.ReadLeasesAsync(cancel).ConfigureAwait(false);
@@ -81,8 +82,15 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
             var newest = await SourceRevisionAsync(cancel).ConfigureAwait(false);
             if (newest == revision)
             {
-                var finish = new SetMigration(new(_sourceId, MigrationPhase.Finished, revision)) { Leases = leases };
+                var finish = new SetMigration(new(_sourceId, MigrationPhase.Finished, revision))
+                {
+                    Leases = Array.ConvertAll(leases, lease => (lease.Id, lease.GrantedSeconds)),
+                };
                 status = await target.ApplyAsync(finish, cancel).ConfigureAwait(false);
+                if (MigrationAdvice.OfRenewals(await sample.ConfigureAwait(false), leases) is { } warning)
+                {
+                    progress.PrintLine(warning);
+                }
             }
             else if (attempt == QuietAttemptsMax)
             {
@@ -94,6 +102,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
 
         await ReportFinishedAsync(cancel).ConfigureAwait(false);
+        progress.PrintLine(MigrationAdvice.StopSource);
     }
 
     /// <summary>Starts the migration and copies a snapshot, skipping the work that is already done.</summary>
@@ -207,6 +216,14 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     /// </summary>
     private async Task MonitorAsync(CancellationToken cancel)
     {
+        // Warn before the comparison ends, because a script may then start the cut-over at once.
+        progress.PrintLine(MigrationAdvice.StartScripts);
+        if ((await target.Client.Auth.GetStatusAsync(cancel).ConfigureAwait(false)).IsEnabled
+            && await source.ListsMembersWithoutLoginAsync(cancel).ConfigureAwait(false) is not false and var lists)
+        {
+            progress.PrintLine(MigrationAdvice.OfLateLogins(isCertain: lists is true));
+        }
+
         if ((await target.ReadAsync(cancel).ConfigureAwait(false)).Migration is { Phase: MigrationPhase.Following })
         {
             await CompareAsync(cancel).ConfigureAwait(false);

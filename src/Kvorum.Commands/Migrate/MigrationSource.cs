@@ -1,4 +1,6 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Net.Security;
 using Kvorum.Client;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server;
@@ -11,7 +13,11 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
 {
     private const int LeaseReadsMax = 64;
 
+    /// <summary>A source that requires client certificates may close the connection, which a client retries.</summary>
+    private static readonly TimeSpan AnonymousTimeout = TimeSpan.FromSeconds(2);
+
     private readonly KvorumClient _client = new(options);
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     public Task<(ulong Cluster, long Revision)> ReadPositionAsync(CancellationToken cancel) =>
         _client.ReadPositionAsync(cancel);
@@ -74,18 +80,60 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
         (await _client.Auth.ListUsersAsync(cancel).ConfigureAwait(false)).Count > 0
         || (await _client.Auth.ListRolesAsync(cancel).ConfigureAwait(false)).Count > 0;
 
+    /// <summary>Whether a caller without a user or a client certificate can list the members.</summary>
+    /// <returns>Null if such a caller cannot connect.</returns>
+    public async Task<bool?> ListsMembersWithoutLoginAsync(CancellationToken cancel)
+    {
+        var tls = new SslClientAuthenticationOptions
+        {
+            CertificateChainPolicy = options.Tls?.CertificateChainPolicy,
+            RemoteCertificateValidationCallback = options.Tls?.RemoteCertificateValidationCallback,
+        };
+        using var anonymous = new KvorumClient(options with { User = null, Password = null, Tls = tls });
+        try
+        {
+            var timeout = options.Tls?.ClientCertificateContext is null ? options.Timeout : AnonymousTimeout;
+            await anonymous.ListMembersAsync(new() { Timeout = timeout }, cancel).ConfigureAwait(false);
+            return true;
+        }
+        catch (KvorumClientException e)
+        {
+            return e is KvorumUnavailableException ? null : false;
+        }
+    }
+
+    /// <summary>Reads one lease after another, for at most the given time. It stops at the first error.</summary>
+    public async Task<List<LeaseReading>> SampleLeasesAsync(TimeSpan time, CancellationToken cancel)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        end.CancelAfter(time);
+        var leases = new List<LeaseReading>();
+        try
+        {
+            foreach (var id in await _client.ListLeasesAsync(cancel: end.Token).ConfigureAwait(false))
+            {
+                leases.Add(await ReadLeaseAsync(_client, id, end.Token).ConfigureAwait(false));
+            }
+        }
+        catch (Exception e) when (e is KvorumClientException or OperationCanceledException)
+        {
+            // The sample only serves a warning, which must not delay or fail a cut-over.
+        }
+
+        return leases;
+    }
+
     /// <summary>Lists every lease with its granted TTL.</summary>
-    public Task<(long Id, long TtlSeconds)[]> ReadLeasesAsync(CancellationToken cancel) => OnCurrentMemberAsync(
+    public Task<LeaseReading[]> ReadLeasesAsync(CancellationToken cancel) => OnCurrentMemberAsync(
         async member =>
         {
-            var leases = new ConcurrentBag<(long Id, long TtlSeconds)>();
+            var leases = new ConcurrentBag<LeaseReading>();
             await Parallel.ForEachAsync(
                 await member.ListLeasesAsync(cancel: cancel).ConfigureAwait(false),
                 new ParallelOptions { MaxDegreeOfParallelism = LeaseReadsMax, CancellationToken = cancel },
-                async (id, end) =>
-                    leases.Add((id, await member.ReadGrantedSecondsAsync(id, end).ConfigureAwait(false))))
+                async (id, end) => leases.Add(await ReadLeaseAsync(member, id, end).ConfigureAwait(false)))
                 .ConfigureAwait(false);
-            return leases.Where(lease => lease.TtlSeconds > 0).Order().ToArray();
+            return leases.Where(lease => lease.GrantedSeconds > 0).OrderBy(lease => lease.Id).ToArray();
         },
         cancel);
 
@@ -117,6 +165,13 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
             cancel);
 
     public void Dispose() => _client.Dispose();
+
+    private async Task<LeaseReading> ReadLeaseAsync(KvorumClient client, long id, CancellationToken cancel)
+    {
+        var askedAt = _clock.Elapsed;
+        var (granted, remaining) = await client.ReadLeaseSecondsAsync(id, cancel).ConfigureAwait(false);
+        return new(id, granted, remaining, askedAt, _clock.Elapsed);
+    }
 
     /// <summary>
     /// Runs a read on a single member, after a linearizable read has brought that member up to date. This is needed

@@ -20,7 +20,7 @@ public sealed class MigrateGuideTests
         await Cluster.RunAsync(3, async cluster =>
         {
             var gateway = $"127.0.0.1:{FreePorts.Block(1)}";
-            using var guide = new Guide(etcd.ClientUrl, cluster, gateway);
+            using var guide = new Guide(etcd, cluster, gateway);
             using var server = new ApiServer();
             await guide.RunAsync("Prepare");
 
@@ -35,7 +35,7 @@ public sealed class MigrateGuideTests
 
             await Task.WhenAll(guide.RunAsync("Copy"), CreateAsync());
             await Task.WhenAll(guide.RunAsync("Cut over"), CreateAsync());
-            etcd.Process.Kill();
+            await etcd.Process.WaitForExitAsync(Wait.Usual);
             await CreateAsync();
             var first = ApiObjects.NameOf(0);
             foreach (var (kind, watch) in objects.Zip([cached, direct]))
@@ -70,7 +70,7 @@ public sealed class MigrateGuideTests
     {
         private readonly KvorumProcess _shell;
 
-        public Guide(string etcd, Cluster cluster, string gateway)
+        public Guide(EtcdProcess etcd, Cluster cluster, string gateway)
         {
             var page = File.ReadAllText(Repository.At("docs/guide/migrate.md"));
             var steps = Regex.Matches(page, "(?s)\n## ([^\n]*)(?:(?!\n## ).)*?```sh\n(.*?)```").Select(match =>
@@ -81,7 +81,8 @@ public sealed class MigrateGuideTests
                 new Dictionary<string, string>
                 {
                     ["PATH"] = $"{AppContext.BaseDirectory}:{Environment.GetEnvironmentVariable("PATH")}",
-                    ["ETCD"] = etcd,
+                    ["ETCD"] = etcd.ClientUrl,
+                    ["STOP_ETCD"] = $"kill -KILL {etcd.Process.Pid}",
                     ["KVORUM"] = string.Join(',', cluster.Nodes.Select(node => node.ClientUrl)),
                     ["GATEWAY"] = gateway,
                 });

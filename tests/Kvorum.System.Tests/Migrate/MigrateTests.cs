@@ -75,6 +75,8 @@ public sealed class MigrateTests
             string[] both = ["--from", etcd.ClientUrl, "--endpoints", url];
             await archive.ReachesAsync(1);
             using var following = await FollowAsync(both);
+            Assert.Contains("member.json", following.Errors);
+            Assert.DoesNotContain("Warning", following.Errors);
             await RunAsync(0, $"took over at revision {last}.", ["migrate", "cut-over", .. both]);
             using var target = Connect(url);
             await archive.ReachesAsync(await target.PutAsync("later", "1"));
@@ -109,6 +111,36 @@ public sealed class MigrateTests
             Assert.Contains("\"failed\"", (await node.SendAsync(HttpMethod.Get, "/v1/migration")).Body);
             await RunAsync(1, "Start again", ["migrate", "cut-over", .. both]);
             Assert.Equal(409, (await node.SendAsync(HttpMethod.Delete, "/v1/kv/k")).Status);
+        });
+    }
+
+    [Fact]
+    public async Task Clients_that_log_in_late_or_still_renew_a_lease_get_warnings()
+    {
+        using var etcd = await EtcdProcess.StartAsync("--bcrypt-cost=4");
+        using var source = Connect(etcd.ClientUrl, "root", "secret");
+        var held = await GrantAsync(source, 600);
+        await GrantAsync(source, 600);
+        await source.Auth.AddUserAsync("root", "secret");
+        await source.Auth.EnableAsync();
+        using var renewing = new CuttingProxy(etcd.Url.Port) { BeforeForwarding = _ => source.RenewLeaseAsync(held) };
+        await Cluster.RunAsync(1, async cluster =>
+        {
+            string[] rest = ["--from-user", Root, "--endpoints", cluster.Nodes[0].ClientUrl];
+            using var following = await FollowAsync(["--from", etcd.ClientUrl, .. rest]);
+            Assert.Contains("Warning: the source lists its members without a login", following.Errors);
+
+            using var cutOver = await KvorumProcess.RunAsync(
+                ["migrate", "cut-over", $"--from=http://127.0.0.1:{renewing.Port}", "--quiet-time=8s", .. rest]);
+
+            Assert.Equal(0, cutOver.ExitCode);
+            Assert.Contains($"renewed on the source: {held:x16}. ", cutOver.Errors);
+            Assert.EndsWith(MigrationAdvice.StopSource, cutOver.Errors);
+
+            // The target requires the login, as a current etcd does.
+            using var target = Connect(cluster.Nodes[0].ClientUrl, "root", "secret");
+            using var strict = new MigrationSource(target.Options);
+            Assert.False(await strict.ListsMembersWithoutLoginAsync(default));
         });
     }
 
@@ -182,6 +214,11 @@ public sealed class MigrateTests
         using var process = await KvorumProcess.RunAsync(arguments);
         Assert.True(process.ExitCode == exitCode, $"{process.ExitCode}: {process.Errors}");
         Assert.Contains(message, process.Errors);
+
+        // Only a successful cut-over says to stop etcd, and none of these sources has a lease that is being renewed.
+        var isCutOver = exitCode == 0 && arguments.Contains("cut-over");
+        Assert.Equal(isCutOver, process.Errors.Contains("Stop etcd", StringComparison.Ordinal));
+        Assert.DoesNotContain("renewed", process.Errors);
     }
 
     private static async Task<List<KeyChange>> ChangesAsync(KvorumClient client, long first, long last)

@@ -1,0 +1,35 @@
+namespace Kvorum.Commands.Migrate;
+
+/// <summary>What a migration tells the operator about the source's clients and scripts, which it cannot move.</summary>
+internal static class MigrationAdvice
+{
+    public const string StartScripts =
+        "Kvorum creates no member/ in its data directory. A start script that tests for it takes a node for empty, "
+        + "and may restore an old backup or remove the member. Make such a script test for member.json.";
+
+    public const string StopSource =
+        "Stop etcd now, on every member, before clients connect to Kvorum. A client that still reaches etcd keeps its "
+        + "locks there, so a lock or an election could have a holder on each side.";
+
+    private const int LeasesShownMax = 3;
+
+    public static string OfLateLogins(bool isCertain) =>
+        (isCertain
+            ? "Warning: the source lists its members without a login, although authentication is on."
+            : "Could not check whether the source lists its members without a login; it may require a certificate.")
+        + " Kvorum requires a login for member lists and status, as current etcd does. Clients that make these calls "
+        + "first, such as Patroni up to 4.1.0, will fail. Try your clients against the target before the cut-over.";
+
+    /// <summary>Returns a warning if any lease was renewed between two readings, and otherwise null.</summary>
+    public static string? OfRenewals(IEnumerable<LeaseReading> earlier, IEnumerable<LeaseReading> later)
+    {
+        var earlierById = earlier.ToLookup(lease => lease.Id);
+        var renewed = later.Where(lease => earlierById[lease.Id].Any(lease.IsRenewedSince)).ToList();
+        var ids = string.Join(", ", renewed.Take(LeasesShownMax).Select(lease => $"{lease.Id:x16}"));
+        var more = renewed.Count > LeasesShownMax ? $" and {renewed.Count - LeasesShownMax} more" : "";
+        return renewed.Count == 0
+            ? null
+            : $"Warning: leases are still being renewed on the source: {ids}{more}. They expire on the target unless "
+                + "their clients move there.";
+    }
+}
