@@ -86,7 +86,9 @@ internal sealed record ExportEntry(long Number, long Line)
         // handwritten JSON array would be mistaken for one, and its plain-text values decoded as base64.
         if (format is ExportFormat.Consul && !json.TryGetProperty("flags", out _))
         {
-            throw Error("expected \"flags\", as 'consul kv export' writes. Put plain text in {\"items\": [...]}.");
+            throw Error(
+                "expected \"flags\", as 'consul kv export' writes. If the values are in base64, add \"flags\": 0 to "
+                + "each entry. Only if they are plain text, put the array in {\"items\": [...]}.");
         }
 
         var known = format switch

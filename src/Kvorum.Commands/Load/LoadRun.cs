@@ -9,6 +9,8 @@ namespace Kvorum.Commands.Load;
 /// <param name="name">The name of the file in messages.</param>
 internal sealed class LoadRun(KvorumClient cluster, Stream file, string name, LoadOptions options)
 {
+    private const string NoMemory = "an entry does not fit into this command's memory. Raise its memory limit.";
+
     private readonly ExportReader _export = new(file);
 
     public async Task<int> RunAsync(bool isDryRun, string format, CancellationToken cancel)
@@ -27,12 +29,16 @@ internal sealed class LoadRun(KvorumClient cluster, Stream file, string name, Lo
         {
             throw new UsageException($"{name}: {e.Message}{Environment.NewLine}Nothing was changed.");
         }
+        catch (OutOfMemoryException)
+        {
+            throw new CommandFailedException(ExitCode.Failed, $"{name}: {NoMemory} Nothing was changed.");
+        }
         catch (OperationCanceledException)
         {
             throw new CommandFailedException(ExitCode.Interrupted, "Interrupted. Nothing was changed.");
         }
 
-        PrintWarnings(summary);
+        PrintWarnings(summary, isDryRun);
         if (!isDryRun)
         {
             await WriteAsync(writer, summary.Keys, cancel).ConfigureAwait(false);
@@ -68,8 +74,8 @@ internal sealed class LoadRun(KvorumClient cluster, Stream file, string name, Lo
                 throw new BadExportException($"expected {KeysText(total)}, found {writer.Written}.");
             }
         }
-        catch (Exception e)
-            when (e is KvorumClientException or BadExportException or IOException or OperationCanceledException)
+        catch (Exception e) when (e is KvorumClientException or BadExportException or IOException
+            or OperationCanceledException or OutOfMemoryException)
         {
             var (code, cause) = e switch
             {
@@ -80,6 +86,7 @@ internal sealed class LoadRun(KvorumClient cluster, Stream file, string name, Lo
                 KvorumUnavailableException failure when writer.Written > 0 => (ExitCode.Failed, ErrorText.Of(failure)),
                 KvorumClientException failure => (ExitCode.Of(failure), ErrorText.Of(failure)),
                 BadExportException => (ExitCode.Failed, $"{name} has changed since it was checked: {e.Message}"),
+                OutOfMemoryException => (ExitCode.Failed, $"{name}: {NoMemory}"),
                 _ => (ExitCode.Failed, $"{name}: {e.Message}"),
             };
             var place = writer.Pending is { } entry ? $", at {entry.Name}" : "";
@@ -91,8 +98,16 @@ internal sealed class LoadRun(KvorumClient cluster, Stream file, string name, Lo
         }
     }
 
-    private void PrintWarnings(ExportSummary summary)
+    private void PrintWarnings(ExportSummary summary, bool isDryRun)
     {
+        // A dry run works without a cluster and without permission to write, so it cannot test the nodes' own limit.
+        if (isDryRun && summary.Largest is { Size: >= Kv.KvLimits.ValueBytesMax } largest)
+        {
+            Console.Error.WriteLine(
+                $"Warning: {largest.Name}: its {largest.Size} bytes do not fit in a request of the default size. "
+                + "The load will fail unless the nodes have a larger --max-request-bytes.");
+        }
+
         if (_export.IsPartial)
         {
             Console.Error.WriteLine($"Warning: {name} was exported with a limit, and lacks some keys of its range.");

@@ -85,6 +85,7 @@ public sealed class ExportTests
     [InlineData("{'header':{},'count':3}", "no list of keys")]
     [InlineData("{}", "no list of keys")]
     [InlineData("[{'key':'a','value':'test'}]", "expected \"flags\"")]
+    [InlineData("[{'key':'a','value':'dGVzdA=='}]", "in base64, add \"flags\": 0")]
     [InlineData("[{'key':'a','flags':0,'value':''},{'key':'a','flags':0,'value':'','namespace':'n'}]", "namespace")]
     public void A_bad_file_is_refused_with_its_cause(string json, string message) => Assert.Contains(
         message, Assert.Throws<BadExportException>(() => Validate(json.Replace('\'', '"'), new())).Message);

@@ -56,6 +56,32 @@ public sealed class LoadCommandTests(CommandFixture node) : IDisposable
         Assert.Empty(await ListAsync("load-e/"));
     }
 
+    [Theory]
+    [InlineData(2_000_000, false)]
+    [InlineData(2_200_000, true)]
+    public async Task A_dry_run_warns_of_an_entry_above_the_default_request_limit(int base64Length, bool warns)
+    {
+        var json = ConsulExport(Entry("last", new string('A', base64Length)));
+
+        var (code, _, errors) = await node.TryAsync(["load", "-", "--dry-run"], json);
+
+        Assert.Equal((0, warns), (code, errors.Contains("--max-request-bytes", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task An_entry_that_exceeds_the_heap_gets_a_message()
+    {
+        using var directory = new TemporaryDirectory();
+        await File.WriteAllTextAsync(directory.At("keys.json"), ConsulExport(Entry("k", new string('A', 40 << 20))));
+        using var load = KvorumProcess.Start(
+            KvorumProcess.Binary, ["load", directory.At("keys.json"), $"--endpoints={node.Endpoint}"],
+            new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "4000000" }); // Hexadecimal: 64 MiB.
+
+        Assert.Equal(1, await load.WaitForExitAsync(Wait.Usual));
+        Assert.EndsWith("Raise its memory limit. Nothing was changed.", load.Errors);
+    }
+
     [Fact]
     public async Task A_stopped_load_names_its_entry_and_a_repetition_completes_it()
     {

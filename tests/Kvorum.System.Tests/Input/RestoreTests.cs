@@ -59,7 +59,7 @@ public sealed class RestoreTests : IDisposable
         Refuse($"{etcd}/member/snap/db", "--skip-hash-check");
         Refuse(_directory.At("n1"), "a data directory of Kvorum");
         Refuse(Directory.GetFiles(_directory.At("n1/snap"))[0], "a Raft snapshot");
-        Refuse(_directory.At("all-keys.json"), "found JSON");
+        Refuse(_directory.At("all-keys.json"), "found JSON. Use a file written by 'snapshot save', or 'kvorum load'");
         Refuse(Write([]), "an empty file");
         Refuse(Write([0x28, 0xB5, 0x2F, 0xFD]), "zstd -dc");
         Refuse(Write(File.ReadAllBytes(Gzip(Snapshot))[..10_000]), "truncated");

@@ -32,6 +32,9 @@ internal static class SnapshotFormat
         [0xFD, 0x37, 0x7A, 0x58, 0x5A, ..] => Compressed("xz"),
         [0x42, 0x5A, 0x68, ..] => Compressed("bzip2"),
         [0x04, 0x22, 0x4D, 0x18, ..] => Compressed("lz4"),
+        [(byte)'{' or (byte)'[', ..] or [0xFF, 0xFE, (byte)'{' or (byte)'[', ..]
+            or [0xEF, 0xBB, 0xBF, (byte)'{' or (byte)'[', ..] =>
+            "JSON. Use a file written by 'snapshot save', or 'kvorum load' for an export of keys",
         [0xFF, 0xFE, ..] or [0xEF, 0xBB, 0xBF, ..] =>
             "text with a byte order mark. PowerShell's '>' corrupts binary output: save the snapshot again, to a file",
         _ when path.EndsWith(".snap", StringComparison.Ordinal) || path.EndsWith(".wal", StringComparison.Ordinal) =>
@@ -39,7 +42,6 @@ internal static class SnapshotFormat
         _ when head.StartsWith("Salted__"u8) || head.StartsWith("age-encryption"u8) || head.StartsWith("-----BEGIN"u8)
             => "an encrypted file. Decrypt it first",
         _ when head.StartsWith("AAAAAAAAAAAEAAAA"u8) => "base64. Decode it first",
-        [(byte)'{' or (byte)'[', ..] => "JSON. Use a file written by 'snapshot save'",
         [(byte)'<', ..] => "HTML or XML, possibly the error page of a failed download",
         _ => "unrecognized data at offset 0",
     };
