@@ -1,3 +1,5 @@
+using Kvorum.Storage;
+
 namespace Kvorum.Server;
 
 /// <summary>Resolves symbolic links in paths.</summary>
@@ -31,6 +33,10 @@ internal static class RealPath
             return entry.FullName;
         }
     }
+
+    /// <summary>Whether both paths lead to one file, through links or, on Linux, through two mounts.</summary>
+    public static bool IsSame(string path, string other) =>
+        Of(path) == Of(other) || (FileId.Of(path) is { } id && id == FileId.Of(other));
 
     /// <summary>Whether a path is the directory, or below it.</summary>
     public static bool IsWithin(string path, string directory)

@@ -30,6 +30,14 @@ internal static class WalDirectory
         var isLinked = link is not null
             && log == Path.TrimEndingDirectorySeparator(Path.GetFullPath(link, options.DataPath));
         var shown = UserInputText.Quote(options.WalPath ?? "");
+        if (Path.GetFileName(link) is LogName && Path.GetDirectoryName(link) is { } parent
+            && RealPath.IsSame(Path.GetFullPath(parent, options.DataPath), options.DataPath))
+        {
+            throw Refusal(
+                $"{UserInputText.Quote(own)} is a link to itself. If the log has a volume of its own, correct the "
+                + $"mounts. If this node has never started, delete that link and {IdFileName}.");
+        }
+
         if (DirectoryNote.Read(options.DataPath, IdFileName) is { } id)
         {
             if (log is null || (link is not null && !isLinked) || (link is null && Directory.Exists(own)))
@@ -151,8 +159,9 @@ internal static class WalDirectory
             return null;
         }
 
-        var log = Path.Combine(path, LogName);
-        return log != own ? log : null;
+        var isOwn = RealPath.IsSame(path, options.DataPath)
+            || (new FileInfo(own).LinkTarget is null && RealPath.IsSame(path, own));
+        return isOwn ? null : Path.Combine(path, LogName);
     }
 
     private static bool HasEntries(string directory) =>

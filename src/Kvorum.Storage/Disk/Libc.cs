@@ -111,6 +111,24 @@ internal static partial class Libc
         return StatFileSystem(path, words) == 0 && words[files] > 0 ? words[available] : null;
     }
 
+    /// <remarks>Only for Linux, where <c>struct statx</c> has the same layout on every architecture.</remarks>
+    public static FileId? IdOf(string path)
+    {
+        const int currentDirectory = -100, wantsInode = 0x100;
+        const int inode = 4, device = 17; // stx_ino; stx_dev_major with stx_dev_minor
+        Span<ulong> words = stackalloc ulong[32];
+        try
+        {
+            return StatFile(currentDirectory, path, 0, wantsInode, words) == 0 && words[inode] != 0
+                ? new FileId(words[device], words[inode])
+                : null;
+        }
+        catch (EntryPointNotFoundException)
+        {
+            return null; // An older C library has no statx.
+        }
+    }
+
     private static int ErrorOf(int result) => result == 0 ? 0 : NonZero(Marshal.GetLastPInvokeError());
 
     private static int NonZero(int error) => error == 0 ? 5 : error; // Report EIO (5) if a failed call left errno at 0.
@@ -131,6 +149,9 @@ internal static partial class Libc
 
     [LibraryImport("libc", EntryPoint = "statvfs", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int StatFileSystem(string path, Span<ulong> result);
+
+    [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int StatFile(int directory, string path, int flags, int mask, Span<ulong> result);
 
     [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
     private static partial int DataSync(SafeFileHandle file);

@@ -54,6 +54,45 @@ public sealed class StorageSettingsTests
         Assert.Equal("a", await cluster.GetUntilAsync(1, "/v1/kv/a", 200));
     }
 
+    [Theory]
+    [InlineData("")]
+    [InlineData("/wal")]
+    public async Task The_data_directory_under_another_name_keeps_the_log_in_its_usual_place(string below)
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs the symbolic links of Unix.");
+        await using var cluster = new TestCluster(1);
+        var plain = Small(cluster, 1);
+        var (own, alias) = ($"{plain.DataPath}/wal", $"{plain.DataPath}-alias");
+        var options = plain with { WalPath = alias + below };
+        Directory.CreateDirectory(plain.DataPath);
+        Directory.CreateSymbolicLink(alias, plain.DataPath);
+        File.CreateSymbolicLink(own, $"{alias}/wal");
+        await AssertRefusedAsync(cluster, options, "is a link to itself");
+        File.Delete(own);
+
+        var server = await cluster.StartAsync(options);
+        await PutAsync(cluster, 1, "a");
+        await server.StopAsync();
+        await cluster.StartAsync(options);
+
+        Assert.Null(new FileInfo(own).LinkTarget);
+        Assert.Equal("a", await cluster.GetUntilAsync(1, "/v1/kv/a", 200));
+    }
+
+    [Fact]
+    public async Task Two_names_of_one_inode_are_the_same_file()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Needs statx.");
+        using var folder = new TemporaryDirectory();
+
+        // A hard link shares its device and inode, as a second mount does, and needs no privilege.
+        await Tool.RunAsync("sh", folder.Path, "-c", "touch a b && ln a c");
+
+        Assert.True(RealPath.IsSame(folder.At("a"), folder.At("c")));
+        Assert.False(RealPath.IsSame(folder.At("a"), folder.At("b")));
+        Assert.False(RealPath.IsSame(folder.At("missing"), folder.At("absent")));
+    }
+
     [Fact]
     public async Task A_snapshot_is_taken_after_the_given_number_of_entries()
     {
