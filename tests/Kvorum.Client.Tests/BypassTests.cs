@@ -137,6 +137,17 @@ public sealed class BypassTests : IDisposable
         Assert.NotEqual(0, _first.Accepted);
     }
 
+    [Fact]
+    public async Task A_write_just_below_the_size_limit_for_copies_passes_a_silent_node()
+    {
+        await OnFirstAsync(() => _client.PutAsync(_key, "before"));
+        _first.Freeze();
+
+        await _client.PutAsync(_key, new byte[(16 << 10) - 100]).WaitAsync(Wait.Usual);
+
+        Assert.Equal(2, (await _nodes.Client.GetAsync(_key))?.Version);
+    }
+
     /// <summary>Keeps the client on the first endpoint, however slow the machine is.</summary>
     private async Task OnFirstAsync(Func<Task> call)
     {

@@ -36,7 +36,7 @@ internal static class SilenceProbe
         {
             // Ask the others repeatedly, because none is ready during an election.
             int? other = null;
-            for (var headStart = Delay + HeadStart; other is null && !own.IsCompleted; headStart = HeadStart)
+            for (var headStart = Delay + HeadStart; other is null && IsSilent(); headStart = HeadStart)
             {
                 other = await FindOtherAsync(endpoints, first, (probe, HealthProbe.Ready), headStart, time, end.Token)
                     .ConfigureAwait(false);
@@ -49,6 +49,8 @@ internal static class SilenceProbe
             cancel.ThrowIfCancellationRequested();
             return first;
         }
+
+        bool IsSilent() => !own.IsCompleted && endpoints[first].Liveness.IsSilentSince(0);
     }
 
     /// <summary>Checks one endpoint, and after its head start all others.</summary>
