@@ -245,6 +245,21 @@ public sealed class SnapshotStoreTests : IDisposable
     }
 
     [Fact]
+    public void A_withdrawn_snapshot_stays_for_a_restart_until_another_replaces_it()
+    {
+        var store = Open();
+        var withdrawn = Write(store, Logs.Id(3, 100), Body(100));
+        store.Withdraw(withdrawn);
+        store.DeleteOld();
+        Assert.Null(store.Newest);
+        Assert.NotNull(Open().Newest);
+
+        Write(store, Logs.Id(3, 200), Body(100));
+        store.DeleteOld();
+        Assert.Single(_disk.List(_directory.At("snap")));
+    }
+
+    [Fact]
     public void A_group_does_not_see_the_snapshots_of_another()
     {
         Write(Open(), Logs.Id(3, 100), Body(10));
