@@ -108,7 +108,7 @@ foreach (var step in steps)
 }
 
 await Task.WhenAll(tasks.Values);
-var tests = results.GetFiles().Where(file => file.Extension is ".trx" or ".xml").SelectMany(TestRun.Read).ToList();
+var tests = results.GetFiles().Where(file => file.Extension is ".trx" or ".xml").SelectMany(ReadTests).ToList();
 var cpuByClass = results.GetFiles("*.cpu").SelectMany(file => File.ReadAllLines(file.FullName))
     .Select(line => line.Split(' ')).ToLookup(words => words[0], words => Number(words[1]) / 1e9);
 results.Delete(recursive: true);
@@ -201,6 +201,19 @@ async Task<StepRun> RunAsync(Step step)
 }
 
 string ReadResult(string name) => results.GetFiles(name) is [var file] ? File.ReadAllText(file.FullName) : "";
+
+// A step that was stopped can leave an incomplete file.
+static IEnumerable<TestRun> ReadTests(FileInfo file)
+{
+    try
+    {
+        return TestRun.Read(file);
+    }
+    catch (System.Xml.XmlException e)
+    {
+        return [new TestRun(file.Name, file.Name, "Failed", 0, e.Message)];
+    }
+}
 
 // By default it comes from the commit's hash, so every change meets a new one.
 static int? ReadSeed()
