@@ -1,6 +1,6 @@
 namespace Kvorum.Commands.Migrate;
 
-/// <summary>What a migration's source reported about a lease at some moment between two times of this process.</summary>
+/// <summary>What a migration's source reported about a lease, and when it was asked and answered.</summary>
 /// <param name="GrantedSeconds">The lease's full TTL; 0 if it does not exist.</param>
 /// <param name="RemainingSeconds">The time until it expires, which the source rounds to whole seconds.</param>
 internal sealed record LeaseReading(

@@ -35,8 +35,7 @@ internal static class RealPath
     }
 
     /// <summary>Whether both paths lead to one file, through links or, on Linux, through two mounts.</summary>
-    public static bool IsSame(string path, string other) =>
-        Of(path) == Of(other) || (FileId.Of(path) is { } id && id == FileId.Of(other));
+    public static bool IsSame(string path, string other) => Of(path) == Of(other) || FileIdentity.IsSame(path, other);
 
     /// <summary>Whether a path is the directory, or below it.</summary>
     public static bool IsWithin(string path, string directory)

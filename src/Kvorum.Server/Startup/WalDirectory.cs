@@ -30,8 +30,7 @@ internal static class WalDirectory
         var isLinked = link is not null
             && log == Path.TrimEndingDirectorySeparator(Path.GetFullPath(link, options.DataPath));
         var shown = UserInputText.Quote(options.WalPath ?? "");
-        if (Path.GetFileName(link) is LogName && Path.GetDirectoryName(link) is { } parent
-            && RealPath.IsSame(Path.GetFullPath(parent, options.DataPath), options.DataPath))
+        if (link is not null && NamesOwnLog(Path.GetFullPath(link, options.DataPath), options))
         {
             throw Refusal(
                 $"{UserInputText.Quote(own)} is a link to itself. If the log has a volume of its own, correct the "
@@ -160,9 +159,14 @@ internal static class WalDirectory
         }
 
         var isOwn = RealPath.IsSame(path, options.DataPath)
-            || (new FileInfo(own).LinkTarget is null && RealPath.IsSame(path, own));
+            || (new FileInfo(own).LinkTarget is null && (NamesOwnLog(path, options) || RealPath.IsSame(path, own)));
         return isOwn ? null : Path.Combine(path, LogName);
     }
+
+    /// <summary>Whether a path names the entry wal of the data directory, which need not exist yet.</summary>
+    private static bool NamesOwnLog(string path, ServerOptions options) =>
+        new DirectoryInfo(path) is { Name: LogName, Parent: { } parent }
+        && RealPath.IsSame(parent.FullName, options.DataPath);
 
     private static bool HasEntries(string directory) =>
         Directory.Exists(directory) && Directory.EnumerateFiles(directory).Any();

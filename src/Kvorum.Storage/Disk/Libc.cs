@@ -112,7 +112,7 @@ internal static partial class Libc
     }
 
     /// <remarks>Only for Linux, where <c>struct statx</c> has the same layout on every architecture.</remarks>
-    public static FileId? IdOf(string path)
+    public static (ulong Device, ulong Inode)? IdOf(string path)
     {
         const int currentDirectory = -100, wantsInode = 0x100;
         const int inode = 4, device = 17; // stx_ino; stx_dev_major with stx_dev_minor
@@ -120,7 +120,7 @@ internal static partial class Libc
         try
         {
             return StatFile(currentDirectory, path, 0, wantsInode, words) == 0 && words[inode] != 0
-                ? new FileId(words[device], words[inode])
+                ? (words[device], words[inode])
                 : null;
         }
         catch (EntryPointNotFoundException)

@@ -131,7 +131,10 @@ public sealed class MigrateTests
             Assert.Contains("Warning: the source lists its members without a login", following.Errors);
 
             using var cutOver = await KvorumProcess.RunAsync(
-                ["migrate", "cut-over", $"--from=http://127.0.0.1:{renewing.Port}", "--quiet-time=8s", .. rest]);
+            [
+                "migrate", "cut-over", $"--from=http://127.0.0.1:{renewing.Port}", "--quiet-time=8s", "--timeout=30s",
+                .. rest,
+            ]);
 
             Assert.Equal(0, cutOver.ExitCode);
             Assert.Contains($"renewed on the source: {held:x16}. ", cutOver.Errors);
