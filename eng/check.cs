@@ -35,18 +35,18 @@ Step[] steps =
     new("format", ["build"], IsBackground: true),
     new("test", ["tools", "build"]),
     new("released", ["tools", "build"], IsBackground: true),
-    new("release", ["released"], IsBackground: true),
-    new("mutants-build", ["release"], IsBackground: true),
+    new("release", ["test"], IsBackground: true),
     new("web", ["test"], IsBackground: true),
+    new("mutants-build", ["released", "web"], IsBackground: true),
 
-    new("system", ["test", "release"]),
+    new("system", ["released", "release"]),
     new("rocksdb", ["system"]),
     new("cluster", ["rocksdb"]),
     new("browser", ["cluster", "web"]),
     new("wine", ["browser"]),
     new("recordings", ["wine", "web", "mutants-build"]),
 
-    new("image", ["test", "release"]),
+    new("image", ["released", "release"]),
     new("campaigns", ["image"]),
     new("packages", ["campaigns"]),
 
