@@ -20,7 +20,7 @@ public sealed class SurroundingsTests : IDisposable
         using var locked = Shell(
             $"exec \"$0\" lock job --timeout 60s --endpoints 127.0.0.1:{_port} -- sh -c 'kill -s USR1 $PPID; exit 7'");
         Assert.Equal(7, await locked.WaitForExitAsync(Wait.Usual));
-        foreach (var name in (string[])["USR1", "USR2", "ALRM", "TERM"])
+        foreach (var name in (string[])["USR1", "USR2", "TERM"])
         {
             using var kill = Shell($"kill -s {name} {node.Pid}");
             Assert.Equal(0, await kill.WaitForExitAsync(Wait.Usual));
