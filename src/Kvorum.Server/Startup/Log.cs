@@ -58,7 +58,7 @@ internal static partial class Log
 
     [LoggerMessage(2170, LogLevel.Information,
         "Converted etcd's restore: revision {Revision}, {Keys} keys, {Members} members, authentication "
-        + "{Authentication}. Its files in member/ are unchanged and no longer needed.")]
+        + "{Authentication}. Its files in member/ are unchanged. Keep them if a start script tests for them.")]
     public static partial void RestoreConverted(
         this ILogger logger, long revision, long keys, int members, string authentication);
 
