@@ -58,7 +58,8 @@ internal static partial class Log
 
     [LoggerMessage(2170, LogLevel.Information,
         "Converted etcd's restore: revision {Revision}, {Keys} keys, {Members} members, authentication "
-        + "{Authentication}. Its files in member/ are unchanged. Keep them if a start script tests for them.")]
+        + "{Authentication}. Its files in member/ are unchanged. Before you delete them, correct any start script "
+        + "that tests for them.")]
     public static partial void RestoreConverted(
         this ILogger logger, long revision, long keys, int members, string authentication);
 
