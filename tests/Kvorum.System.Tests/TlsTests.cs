@@ -52,6 +52,9 @@ public sealed class TlsTests
         Assert.Equal(4, untrusting.ExitCode); // Refused before anything was sent.
         Assert.Contains("which this system does not trust", untrusting.Errors, StringComparison.Ordinal);
         Assert.Contains("--cacert FILE", untrusting.Errors, StringComparison.Ordinal);
+        using var migration = await KvorumProcess.RunAsync(["migrate", "--from", url, .. mutual[..^1], "5s"]);
+        Assert.Equal(4, migration.ExitCode);
+        Assert.Contains("--from-cacert FILE", migration.Errors, StringComparison.Ordinal);
 
         node.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await node.WaitForExitAsync(Wait.Usual));

@@ -84,6 +84,13 @@ internal static class MigrateCommand
                 throw new CommandFailedException(
                     ExitCode.Failed, $"{e.Message} Pass --from-user for the source; the target takes over its users.");
             }
+            catch (KvorumUnavailableException e) when (e.Causes.HasFlag(FailureCauses.UntrustedIssuer))
+            {
+                throw new CommandFailedException(
+                    ExitCode.Of(e),
+                    $"Unavailable. {e.Message}{Environment.NewLine}"
+                    + "Pass the source's CA with --from-cacert FILE, and the target's with --cacert FILE.");
+            }
             catch (InvalidDataException e)
             {
                 throw new CommandFailedException(ExitCode.Failed, e.Message);

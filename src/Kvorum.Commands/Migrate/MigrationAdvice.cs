@@ -18,7 +18,7 @@ internal static class MigrationAdvice
             ? "Warning: the source lists its members without a login, although authentication is on."
             : "Could not check whether the source lists its members without a login; it may require a certificate.")
         + " Kvorum requires a login for member lists and status, as current etcd does. Clients that make these calls "
-        + "first, such as Patroni up to 4.1.0, will fail. Try your clients against the target before the cut-over.";
+        + "first, such as Patroni up to 4.1.0, can fail. Try your clients against the target before the cut-over.";
 
     /// <summary>Returns a warning if any lease was renewed between two readings, and otherwise null.</summary>
     public static string? OfRenewals(IEnumerable<LeaseReading> earlier, IEnumerable<LeaseReading> later)

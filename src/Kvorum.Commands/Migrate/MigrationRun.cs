@@ -376,7 +376,9 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
         catch (KvorumUnavailableException)
         {
-            progress.PrintLine("The source does not respond, so it was not checked for later writes.");
+            progress.PrintLine(
+                "The source does not respond, so it was not checked for later writes. "
+                + "That is expected if you have stopped it after the cut-over.");
         }
     }
 
