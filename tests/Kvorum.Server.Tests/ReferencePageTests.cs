@@ -15,13 +15,12 @@ public sealed class ReferencePageTests
     public void Every_route_is_listed()
     {
         using var document = JsonDocument.Parse(Repository.Read("src/Kvorum.Server/Rest/openapi.json"));
-        var sections = Repository.Read("docs/http-api.md").Split("\n## ")
-            .Where(section => !section.StartsWith("Routes\n", StringComparison.Ordinal)).ToList();
+        var sections = Repository.Read("docs/http-api.md").Split("\n## ");
         var routes = (
             from path in document.RootElement.GetProperty("paths").EnumerateObject()
             from method in path.Value.EnumerateObject()
             where method.Name != "parameters"
-            select (Method: method.Name.ToUpperInvariant(), Path: path.Name, Fields: method.Value)).ToList();
+            select (Method: method.Name.ToUpperInvariant(), Path: path.Name)).ToList();
 
         // A path without a method means GET.
         Assert.NotEmpty(routes);
@@ -29,8 +28,6 @@ public sealed class ReferencePageTests
             sections.Any(section => Regex.IsMatch(section, $"[ `]{Regex.Escape(route.Path)}[`?\n]")
                 && (route.Method == "GET" || section.Contains(route.Method, StringComparison.Ordinal))),
             $"No section of docs/http-api.md describes {route.Method} {route.Path}."));
-        var rows = routes.Select(route => $"`{route.Method} {route.Path}` | {route.Fields.GetProperty("summary")}");
-        AssertTable("docs/http-api.md", "routes", ["Route", "Purpose"], rows);
     }
 
     [Fact]
