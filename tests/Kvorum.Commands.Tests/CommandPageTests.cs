@@ -66,14 +66,18 @@ public sealed partial class CommandPageTests
     private static IEnumerable<string> Section(Command top, List<string> common)
     {
         Command[] leaves = [.. Leaves(top)];
-        var isGroup = top.Subcommands.Count > 0;
+        var isGroup = leaves.Length > 1;
         var aliases = top.Aliases.Count > 0 ? $" Also called {List(top.Aliases)}." : "";
+
+        // Leave out a description that the group's table has too, and a usage that only repeats the heading.
+        string[] description = leaves.Contains(top) ? [] : [$"{top.Description}", ""];
+        string[] usage = Usage(leaves[0]) == top.Name ? [] : [$"`kvorum {Usage(leaves[0])}`", ""];
         string[] purpose = isGroup
             ? [
-                $"{top.Description}", "", "| Command | Purpose |", "|---|---|",
+                .. description, "| Command | Purpose |", "|---|---|",
                 .. leaves.Select(leaf => $"| `{Usage(leaf)}` | {Cell(leaf.Description)} |"),
             ]
-            : [$"`kvorum {Usage(top)}`", "", $"{top.Description}{aliases}"];
+            : [.. usage, $"{leaves[0].Description}{aliases}"];
         string[] rows =
         [
             .. from leaf in leaves
