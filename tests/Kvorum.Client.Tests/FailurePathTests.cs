@@ -9,6 +9,20 @@ public sealed class FailurePathTests(ClusterFixture nodes)
 {
     private readonly KvorumClient _client = nodes.Client;
 
+    [Fact]
+    public async Task A_disposed_tls_stream_is_reported_as_a_closed_connection()
+    {
+        var closed = new System.Net.Security.SslStream(new MemoryStream());
+        await closed.DisposeAsync();
+        var options = _client.Options with { ConnectInProcess = _ => Task.FromResult<Stream>(closed) };
+        using var endpoint = new Endpoint(
+            KvorumClientOptions.InProcessUrl, address: null, options with { ConnectTimeout = Wait.Usual });
+
+        var attempt = await endpoint.SendAsync(RestRequest.Get("/"), authorization: null, Wait.Usual, default);
+
+        Assert.Equal("the connection was closed before a response arrived.", attempt.Problem);
+    }
+
     [Theory]
     [InlineData("deleted")]
     [InlineData("revoked")]

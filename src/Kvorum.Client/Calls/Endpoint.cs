@@ -224,10 +224,15 @@ internal sealed class Endpoint : IDisposable
     }
 
     /// <summary>Describes the root cause of a failed HTTP request.</summary>
-    public static string ReasonOf(HttpRequestException e) =>
-        e.GetBaseException() is AuthenticationException tls && tls.Message.Contains("frame", StringComparison.Ordinal)
-            ? "the response is not TLS. If the node has no certificate, connect with http://"
-            : SocketText.Of(e.GetBaseException());
+    public static string ReasonOf(HttpRequestException e) => e.GetBaseException() switch
+    {
+        AuthenticationException tls when tls.Message.Contains("frame", StringComparison.Ordinal) =>
+            "the response is not TLS. If the node has no certificate, connect with http://",
+
+        // The HTTP handler disposes the stream when the server closes it, even if it is about to write to it.
+        ObjectDisposedException => "the connection was closed before a response arrived.",
+        var cause => SocketText.Of(cause),
+    };
 
     public static FailureCauses CausesOf(Exception e) => e.GetBaseException() switch
     {
