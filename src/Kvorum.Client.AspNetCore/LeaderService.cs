@@ -31,6 +31,9 @@ internal sealed class LeaderService(
     /// </summary>
     private bool _mayStillRun;
 
+    /// <summary>The clock of the wait in <see cref="ResignAfterTtlAsync"/>. Tests replace it.</summary>
+    public TimeProvider ResignTime { get; set; } = TimeProvider.System;
+
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         Activity.Current = null; // Detach from the trace that started the host, which the campaign outlives.
@@ -68,7 +71,7 @@ internal sealed class LeaderService(
     /// </summary>
     private async Task ResignAfterTtlAsync(Leadership leadership)
     {
-        await Task.Delay(ttl ?? DistributedLock.DefaultTtl, leadership.Lost)
+        await Task.Delay(ttl ?? DistributedLock.DefaultTtl, ResignTime, leadership.Lost)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!leadership.Lost.IsCancellationRequested)
         {

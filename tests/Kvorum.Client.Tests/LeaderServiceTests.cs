@@ -58,18 +58,24 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
     }
 
     [Fact]
-    public async Task A_client_that_outlives_its_host_does_not_renew_the_leadership_forever()
+    public async Task A_client_that_outlives_its_host_resigns_after_one_ttl()
     {
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(50))
             .AddKvorumClient(nodes.Client.Options)
-            .AddKvorumLeaderService(_name, (_, _) => new SlowToStop(_events.Enqueue), TimeSpan.FromSeconds(2));
+            .AddKvorumLeaderService(_name, (_, _) => new SlowToStop(_events.Enqueue), Long);
         using var host = builder.Build();
+        var clock = new TestClock { HoldsTimers = true };
+        var service = host.Services.GetRequiredService<IHostedService>();
+        service.GetType().GetProperty("ResignTime")!.SetValue(service, clock); // It is the internal LeaderService.
         await host.StartAsync();
-        await Wait.UntilAsync("the service", Wait.Usual, () => !_events.IsEmpty);
+        await EventsAreAsync("starts");
 
         await host.StopAsync();
+        var endWait = await clock.NextTimerAsync(Long);
+        Assert.Equal(1, await _client.CountAsync(KeyRange.Prefix($"leader-services/{_name}/")));
 
+        endWait(); // The lease itself has an hour left, so only a resignation removes the key.
         await CandidatesAsync(0);
     }
 

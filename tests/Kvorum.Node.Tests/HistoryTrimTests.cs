@@ -35,17 +35,17 @@ public sealed class HistoryTrimTests
     [Fact]
     public async Task A_backlog_of_entries_does_not_overrun_the_memory_for_the_state()
     {
-        var peak = new PeakSize();
+        var probe = new Probe();
         await using var cluster = await TestCluster.StartAsync(
-            1, options => options with { MemoryBytesMax = 96 * MiB, EngineBytesMax = 48 * MiB, Observer = peak });
+            1, options => options with { MemoryBytesMax = 96 * MiB, EngineBytesMax = 48 * MiB, Observer = probe });
         await OverwriteAsync(cluster[1], 120 * MiB, keys: 1_900, random: new Random(1));
         var revision = cluster[1].Revision;
         await cluster.StopAsync(1);
 
-        peak.Bytes = 0;
+        probe.PeakBytes = 0;
         cluster.Start(1);
         await TestCluster.UntilAsync("the replay", () => cluster[1].Revision == revision);
-        Assert.InRange(peak.Bytes, 48 * MiB, cluster.OptionsOf(1).Memory.StateBytes + (2 * MiB));
+        Assert.InRange(probe.PeakBytes, 48 * MiB, cluster.OptionsOf(1).Memory.StateBytes + (2 * MiB));
     }
 
     [Fact]
@@ -224,7 +224,41 @@ public sealed class HistoryTrimTests
     }
 
     [Fact]
-    public void Bytes_that_were_freed_after_the_measurement_are_not_freed_again()
+    public async Task Bytes_that_were_freed_after_the_measurement_are_not_freed_again()
+    {
+        var probe = new Probe();
+        await using var cluster = await TestCluster.StartAsync(
+            1, options => options with { MemoryBytesMax = 96 * MiB, EngineBytesMax = 48 * MiB, Observer = probe });
+        var node = cluster[1];
+        await OverwriteAsync(node, 16 * MiB, keys: 1);
+        var half = node.Revision / 2;
+        var view = await node.AskApplierAsync(machine => machine.Engine.OpenView(), Cancel);
+        await ProposeAsync(node, new Compact(half)); // The view keeps the compacted rows in memory.
+
+        var freedBytes = await node.AskApplierAsync(FreeRowsAfterMeasurement, Cancel);
+
+        Assert.InRange(freedBytes, 7 * MiB, 9 * MiB);
+        await TestCluster.UntilAsync("a trim", () => node.Status.CompactedRevision > half);
+        Assert.InRange((node.Revision - node.Status.CompactedRevision) * Value.Length, 3 * MiB, 5 * MiB);
+
+        // Blocks the applier for a whole tick, in which the trimmer measures the data and queues its query.
+        long FreeRowsAfterMeasurement(KvMachine machine)
+        {
+            var measured = machine.BytesUsed;
+            node.MemoryArbiter.ClaimedBytes = 96 * MiB; // Leaves 4 MiB of history.
+            var ticks = probe.Ticks;
+            Assert.True(SpinWait.SpinUntil(() => probe.Ticks > ticks + 2, TestCluster.Patience));
+            view.Dispose();
+            while (machine.Engine.DoMaintenance())
+            {
+            }
+
+            return measured - machine.BytesUsed;
+        }
+    }
+
+    [Fact]
+    public void A_trim_frees_only_the_rest_of_the_measured_excess()
     {
         using var engine = MemoryEngine.Create();
         var machine = new KvMachine(engine, new KvOptions());
@@ -345,26 +379,28 @@ public sealed class HistoryTrimTests
         Task<CommandResult> PutAsync(int key) => TestCluster.PutAsync(node, $"{key % 2}/{key}", Value);
     }
 
-    private sealed class PeakSize : ReplicaObserver
+    private sealed class Probe : ReplicaObserver
     {
         private IEngine? _engine;
+        private int _ticks;
 
-        public long Bytes { get; set; }
+        public long PeakBytes { get; set; }
+
+        public int Ticks => Volatile.Read(ref _ticks);
 
         public override void Started(RaftNode raft, KvMachine machine, RecoveredState recovered) =>
             _engine = machine.Engine;
 
         public override void Applied(
             ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash) =>
-            Bytes = Math.Max(Bytes, _engine!.BytesUsed);
+            PeakBytes = Math.Max(PeakBytes, _engine!.BytesUsed);
 
         public override void Synced(WriteId last)
         {
         }
 
-        public override void Stepped(RaftNode raft, Input input, Effects effects)
-        {
-        }
+        public override void Stepped(RaftNode raft, Input input, Effects effects) =>
+            Interlocked.Add(ref _ticks, input is Tick ? 1 : 0);
 
         public override void Restored(SnapshotDescriptor snapshot, ulong stateHash)
         {

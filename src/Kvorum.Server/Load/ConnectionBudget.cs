@@ -38,7 +38,7 @@ internal sealed class ConnectionBudget
     private readonly HeapLimit _heap;
     private readonly ContainerLimit _container = new();
     private readonly ReadGate _gate;
-    private readonly HeapHeadroom _headroom = new();
+    private readonly HeapHeadroom _headroom;
     private readonly Lock _measuring = new();
     private long _bufferedBytes;
     private long _measuredAt;
@@ -50,11 +50,12 @@ internal sealed class ConnectionBudget
     /// </summary>
     private volatile bool _ownsProcess;
 
-    public ConnectionBudget(MemoryBudget budget, DescriptorBudget descriptors)
+    public ConnectionBudget(MemoryBudget budget, DescriptorBudget descriptors, HeapHeadroom? headroom = null)
     {
         _budget = budget;
         _connections = new ConnectionPool(budget);
         _heap = new HeapLimit(budget.Time);
+        _headroom = headroom ?? new HeapHeadroom();
         _pools = new BlockPools(Math.Min(budget.BytesMax / 8, 64 << 20), OnPoolsGrown);
         _gate = new ReadGate(() => budget.BytesOf(MemoryUse.Connections) > budget.ReserveBytes, ScheduleTurn);
         _descriptors = descriptors;

@@ -1,3 +1,7 @@
+using Kvorum.Server.Tests.Hosting;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+
 namespace Kvorum.Server.Tests.Budget;
 
 /// <summary>All sizes are in MiB.</summary>
@@ -34,6 +38,44 @@ public sealed class HeapHeadroomTests
 
         _size = 187;
         Assert.Equal(38 << 20, headroom.MakeRoom());
+    }
+
+    [Theory]
+    [InlineData(164, false)]
+    [InlineData(182, true)]
+    public async Task A_client_port_closes_a_connection_only_if_a_collection_leaves_no_room(long live, bool isClosed)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
+        await using var cluster = new TestCluster(1);
+        await cluster.StartAllAsync();
+        await cluster.SettledAsync();
+
+        // The budget is so small that one connection activates the ReadGate, and with it the check of the heap.
+        var memory = new TestBudget(hasAuth: false, bytesMax: 200_000).Budget;
+        var budget = new ConnectionBudget(memory, new(() => null, _ => false, 0), Create(192, afterYoung: 182, live));
+        await using var app = Listeners.BuildClients(
+            [new Uri("http://127.0.0.1:0")], LiveCredentials.None, budget, cluster.Logs);
+        app.Run(http => http.Response.WriteAsync(http.Connection.Id));
+        await app.StartAsync(stop.Token);
+        var url = Listeners.UrlsOf(app)[0];
+        var connectionId = await cluster.Http.GetStringAsync(url, stop.Token);
+
+        _size = 182;
+        var running = budget.RunAsync(() => cluster.Servers[0].Node, stop.Token);
+
+        await Wait.UntilAsync("two collections", Wait.Usual, () => Volatile.Read(ref _collections) == 2);
+        if (isClosed)
+        {
+            await Wait.UntilAsync("the end of the connection", Wait.Usual, () => budget.Occupancy.Count == 0);
+        }
+        else
+        {
+            Assert.Equal(1, budget.Occupancy.Count);
+            Assert.Equal(connectionId, await cluster.Http.GetStringAsync(url, stop.Token));
+        }
+
+        await stop.CancelAsync();
+        await running;
     }
 
     private HeapHeadroom Create(long heap, long afterYoung, long live) => new(heap << 20, () => _size << 20, age =>
