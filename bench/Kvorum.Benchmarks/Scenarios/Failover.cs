@@ -2,50 +2,47 @@ using System.Diagnostics;
 
 namespace Kvorum.Benchmarks;
 
-/// <summary>Measures the milliseconds from a leader's failure to the next acknowledged write.</summary>
+/// <summary>Measures for how many milliseconds a leader's failure holds up writes.</summary>
 internal static class Failover
 {
     private const int AttemptsMax = 2_000;
+    private const int FailuresPerRound = 3;
 
     private static readonly TimeSpan AttemptInterval = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan TimeBeforeFreeze = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>Sends SIGKILL, which closes the leader's connections, and restarts the node afterwards.</summary>
-    public static Task<double> KillLeaderAsync(StoreNode[] nodes) => MeasureAsync(
-        nodes,
-        leader => leader.Process.Kill(),
-        leader =>
+    /// <summary>Each round has new nodes, and only one store runs at a time.</summary>
+    public static async Task<string> CompareAsync(int rounds)
+    {
+        var table = new ComparisonTable();
+        string[] programs = [Programs.Etcd, Programs.Published];
+        foreach (var program in Enumerable.Range(0, rounds).SelectMany(round => Turns.Order(programs, round)))
         {
-            leader.Process.WaitForExit();
-            leader.Start(StoreNode.InitialCluster(nodes));
-        });
+            using var workspace = new Workspace("failover");
+            var nodes = workspace.StartCluster(program, 3);
+            var store = program == Programs.Etcd ? program : "Kvorum";
+            for (var i = 0; i < FailuresPerRound; i++)
+            {
+                table.Add("killed leader: until a new put succeeds, ms", "", store, await KillAsync(nodes));
+                table.Add(
+                    "frozen leader: until a new put succeeds, ms", "", store,
+                    await FreezeAsync(nodes, TimeNewPutAsync));
+                table.Add(
+                    "frozen leader: wait of a put under way, ms", "", store,
+                    await FreezeAsync(nodes, TimePutUnderWayAsync));
+            }
+        }
 
-    /// <summary>Sends SIGSTOP, which leaves the leader's connections open, and resumes the node afterwards.</summary>
-    public static Task<double> FreezeLeaderAsync(StoreNode[] nodes) => MeasureAsync(
-        nodes, leader => leader.Process.SetPaused(true), leader => leader.Process.SetPaused(false));
+        return table.ToStringWithSpread();
+    }
 
-    private static async Task<double> MeasureAsync(StoreNode[] nodes, Action<StoreNode> fail, Action<StoreNode> heal)
+    /// <summary>Also waits for all peer connections, which a node that has returned needs for an election.</summary>
+    public static StoreNode WaitForLeader(StoreNode[] nodes)
     {
         Array.ForEach(nodes, node => node.WaitUntilHealthy());
         Array.ForEach(nodes, node => WaitUntilConnected(node, peers: nodes.Length - 1));
-        var leader = nodes[Http.IndexOfLeader(nodes.Select(node => node.Url))];
-        using var caller = new StoreCaller(nodes.First(node => node != leader).Url);
-        await caller.PutAsync("failover", "before");
-        var clock = Stopwatch.StartNew();
-        fail(leader);
-        await WriteAsync(caller);
-        clock.Stop();
-        heal(leader);
-        return clock.Elapsed.TotalMilliseconds;
+        return nodes[Http.IndexOfLeader(nodes.Select(node => node.Url))];
     }
-
-    /// <summary>Waits for all peer connections, which a node that has just returned needs for an election.</summary>
-    public static void WaitUntilConnected(StoreNode node, int peers) => Http.Poll(() =>
-    {
-        var metrics = Http.Get($"{node.Url}/metrics").Split('\n');
-        var connected = metrics.Count(line => line.EndsWith(" 1", StringComparison.Ordinal)
-            && line.Split('{')[0] is "kvorum_peer_connected" or "etcd_network_active_peers");
-        return connected == peers ? metrics : null;
-    });
 
     /// <summary>
     /// Starts puts until one succeeds. They overlap, because a put that was forwarded to the failed leader can hang
@@ -63,22 +60,104 @@ internal static class Failover
                 return;
             }
 
-            _ = TryPutAsync();
+            _ = AttemptAsync();
         }
 
         throw new TimeoutException($"Expected a new leader, but none of {AttemptsMax} puts succeeded.");
 
-        async Task TryPutAsync()
+        async Task AttemptAsync()
         {
-            try
+            if (await TryPutAsync(caller))
             {
-                await caller.PutAsync("failover", "after");
                 written.TrySetResult();
-            }
-            catch (Exception error) when (TenantCaller.IsFailure(error))
-            {
-                // Puts can fail until the cluster has a new leader.
             }
         }
     }
+
+    /// <summary>Sends SIGKILL, which closes the leader's connections, and restarts the node afterwards.</summary>
+    private static async Task<double> KillAsync(StoreNode[] nodes)
+    {
+        var leader = WaitForLeader(nodes);
+        using var caller = new StoreCaller(nodes.First(node => node != leader).Url);
+        var time = await TimeNewPutAsync(caller, leader.Process.Kill);
+        await leader.Process.WaitForExitAsync();
+        leader.Start(StoreNode.InitialCluster(nodes));
+        return time;
+    }
+
+    /// <summary>Sends SIGSTOP, which leaves the leader's connections open, and resumes the node afterwards.</summary>
+    private static async Task<double> FreezeAsync(StoreNode[] nodes, Func<StoreCaller, Action, Task<double>> measure)
+    {
+        var leader = WaitForLeader(nodes);
+        using var caller = new StoreCaller(nodes.First(node => node != leader).Url);
+        var time = await measure(caller, () => leader.Process.SetPaused(true));
+        leader.Process.SetPaused(false);
+        return time;
+    }
+
+    private static async Task<double> TimeNewPutAsync(StoreCaller caller, Action fail)
+    {
+        await caller.PutAsync("failover", "before");
+        var clock = Stopwatch.StartNew();
+        fail();
+        await WriteAsync(caller);
+        return clock.Elapsed.TotalMilliseconds;
+    }
+
+    /// <summary>Makes one put after another while the leader fails, and returns the longest wait.</summary>
+    private static async Task<double> TimePutUnderWayAsync(StoreCaller caller, Action fail)
+    {
+        await caller.PutAsync("failover", "before");
+        var failing = Task.Run(async () =>
+        {
+            await Task.Delay(TimeBeforeFreeze);
+            fail();
+            await Task.Delay(AttemptInterval); // The signal must take effect before the last put begins.
+        });
+        var longest = 0.0;
+        for (var isLast = false; !isLast;)
+        {
+            isLast = failing.IsCompleted;
+            longest = Math.Max(longest, await TimePutWithRetriesAsync(caller));
+        }
+
+        await failing;
+        return longest;
+    }
+
+    private static async Task<double> TimePutWithRetriesAsync(StoreCaller caller)
+    {
+        for (var clock = Stopwatch.StartNew(); clock.Elapsed < StoreCaller.Limit;)
+        {
+            if (await TryPutAsync(caller))
+            {
+                return clock.Elapsed.TotalMilliseconds;
+            }
+
+            await Task.Delay(AttemptInterval);
+        }
+
+        throw new TimeoutException($"Expected a new leader, but no put succeeded within {StoreCaller.Limit}.");
+    }
+
+    private static async Task<bool> TryPutAsync(StoreCaller caller)
+    {
+        try
+        {
+            await caller.PutAsync("failover", "after");
+            return true;
+        }
+        catch (Exception error) when (TenantCaller.IsFailure(error))
+        {
+            return false; // Puts can fail until the cluster has a new leader.
+        }
+    }
+
+    private static void WaitUntilConnected(StoreNode node, int peers) => Http.Poll(() =>
+    {
+        var metrics = Http.Get($"{node.Url}/metrics").Split('\n');
+        var connected = metrics.Count(line => line.EndsWith(" 1", StringComparison.Ordinal)
+            && line.Split('{')[0] is "kvorum_peer_connected" or "etcd_network_active_peers");
+        return connected == peers ? metrics : null;
+    });
 }

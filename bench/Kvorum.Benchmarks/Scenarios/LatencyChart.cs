@@ -35,7 +35,7 @@ internal sealed class LatencyChart
         foreach (var store in _runs.GroupBy(run => run.Store))
         {
             var (colour, legend) = store.Key == Programs.Etcd ? ("#b3541e", 320) : ("#0b62a4", 300);
-            var line = store.GroupBy(run => run.Callers, run => run.Result).Select(point => (
+            var line = store.GroupBy(run => run.Callers, run => run.Result).OrderBy(at => at.Key).Select(point => (
                 Callers: point.Key,
                 X: X(point.Select(result => result.Rate).Median()),
                 Median: Y(point.Select(result => result.Median).Median()),

@@ -70,6 +70,7 @@ internal static class PodsScenario
         await ByTurnsAsync("first page: CPU, µs", store => store.ReadFirstPagesAsync());
         await ByTurnsAsync("whole list: CPU per key, µs", store => store.ListAsync());
         Report("memory at the end, MiB", store => store.MemoryMebibytes("VmRSS"));
+        Report("its anonymous part, MiB", store => store.MemoryMebibytes("RssAnon"));
         Report("disk space, MiB", store => store.DiskMebibytes);
 
         void Report(string row, Func<PodStore, double> read) =>

@@ -10,14 +10,18 @@ internal static class SilentNodeScenario
 
     public static async Task<int> RunAsync(Arguments arguments)
     {
+        Console.WriteLine(await MeasureAsync(arguments.Count(0, 30)));
+        return 0;
+    }
+
+    public static async Task<string> MeasureAsync(int rounds)
+    {
         using var workspace = new Workspace("silent-node");
         var nodes = workspace.StartCluster(Programs.Published, 3);
         List<(string Row, double Milliseconds)> results = [];
-        for (var round = 0; round < arguments.Count(0, 30); round++)
+        for (var round = 0; round < rounds; round++)
         {
-            Array.ForEach(nodes, node => node.WaitUntilHealthy());
-            Array.ForEach(nodes, node => Failover.WaitUntilConnected(node, peers: nodes.Length - 1));
-            var leader = nodes[Http.IndexOfLeader(nodes.Select(node => node.Url))];
+            var leader = Failover.WaitForLeader(nodes);
             StoreNode[] others = [.. nodes.Where(node => node != leader)];
             var command = Commands[round % Commands.Length];
             var usual = Time(command, [leader, .. others]);
@@ -27,16 +31,13 @@ internal static class SilentNodeScenario
             leader.Process.SetPaused(false);
         }
 
-        Console.WriteLine("| | Median, ms | Highest, ms |\n|---|--:|--:|");
-        foreach (var row in results.GroupBy(result => result.Row, result => result.Milliseconds))
-        {
-            Console.WriteLine($"| {row.Key} | {row.Median():N0} | {row.Max():N0} |");
-        }
-
-        return 0;
+        var rows = results.GroupBy(result => result.Row, result => result.Milliseconds)
+            .Select(row => $"| {row.Key} | {(int)row.Median():N0} | {(int)row.Max():N0} |");
+        return $"| | Median, ms | Highest, ms |\n|---|--:|--:|\n{string.Join('\n', rows)}";
     }
 
     /// <summary>Freezes the leader, and times one call of each kind. Each has its own client on the leader.</summary>
+    /// <returns>How much longer than the election each call took.</returns>
     private static async Task<(string, double)[]> FreezeAsync(StoreNode leader, StoreNode[] others)
     {
         using var caller = new StoreCaller(others[0].Url);
@@ -62,7 +63,8 @@ internal static class SilentNodeScenario
             return (call.Row, clock.Elapsed.TotalMilliseconds);
         }));
         clients.ForEach(client => client.Dispose());
-        return times;
+        var election = times[0].TotalMilliseconds;
+        return [.. times[1..].Select(time => ($"{time.Row}, extra", time.TotalMilliseconds - election))];
 
         KvorumClient Connect(int seconds)
         {

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using System.Text.RegularExpressions;
 
@@ -9,6 +10,8 @@ internal sealed record Result(double Rate, double Median, double P99, double Cpu
 /// <summary>One cluster of <see cref="SmallRequests"/>, driven by etcd's tools.</summary>
 internal sealed class Store : IDisposable
 {
+    private const string Generator = "benchmark";
+
     private readonly Workspace _workspace;
     private readonly StoreNode[] _nodes;
 
@@ -34,6 +37,18 @@ internal sealed class Store : IDisposable
 
     private string Endpoints => string.Join(',', _nodes.Select(AddressOf));
 
+    public static void RequireGenerator()
+    {
+        try
+        {
+            Programs.Run(Generator, "--help");
+        }
+        catch (Win32Exception)
+        {
+            throw new UsageException($"Expected etcd's load generator, {Generator}, in the PATH. See bench/README.md.");
+        }
+    }
+
     /// <summary>Starts with empty directories; returns the milliseconds until the first write.</summary>
     public double Restart()
     {
@@ -54,7 +69,7 @@ internal sealed class Store : IDisposable
     {
         var endpoints = atLeader ? AddressOf(_nodes[Http.IndexOfLeader(_nodes.Select(node => node.Url))]) : Endpoints;
         var before = CpuMicros();
-        var report = Programs.Run("benchmark", $"{arguments} --precise --endpoints {endpoints}");
+        var report = Programs.Run(Generator, $"{arguments} --precise --endpoints {endpoints}");
         WaitUntilIdle();
         var cpu = CpuMicros() - before;
         return report.Contains("Error distribution", StringComparison.Ordinal)
@@ -67,6 +82,19 @@ internal sealed class Store : IDisposable
 
     /// <summary>Of the largest node.</summary>
     public double MemoryMebibytes(string field) => _nodes.Max(node => node.MemoryMebibytes(field));
+
+    /// <summary>Samples the largest node during a load, because Linux records only the resident set's peak.</summary>
+    public double PeakAnonymousMebibytes(Action load)
+    {
+        var loading = Task.Run(load);
+        var peak = 0.0;
+        do
+        {
+            peak = Math.Max(peak, MemoryMebibytes("RssAnon"));
+        }
+        while (!loading.Wait(TimeSpan.FromMilliseconds(50)));
+        return peak;
+    }
 
     /// <summary>CPU time of the living threads, which is counted more finely than that of the process.</summary>
     public double ThreadMicros() => Directory.GetDirectories($"/proc/{_nodes[0].Process.Id}/task")

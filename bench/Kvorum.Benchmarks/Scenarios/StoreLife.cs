@@ -7,6 +7,13 @@ namespace Kvorum.Benchmarks;
 /// <summary>Fills one node, then overwrites, restarts, reads, compacts and empties it, beside a bystander.</summary>
 internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<StepCost> report) : IDisposable
 {
+    public const string Replay = "replay-history";
+    public const string SinglePutsReplay = "replay-single-puts";
+    public const string Revocation = "revoke-a-fifth";
+
+    /// <summary>A larger store skips the replay of single puts, which would take etcd too long.</summary>
+    public const int SinglePutsMax = 50_000;
+
     private const string All = "/app/";
     private const string Locks = "/lock/";
     private const int BatchKeys = 100;
@@ -34,14 +41,10 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
         await StepAsync("compact", CompactAsync);
         await UseLocksAsync();
         await DeleteAsync();
-    }
-
-    /// <summary>Runs only the two steps in which RocksDB is furthest behind etcd, and those that they need.</summary>
-    public async Task RunReplayAndRevocationAsync(int leasedKeys)
-    {
-        var filled = await FillAndOverwriteAsync();
-        await ReplayAsync(filled);
-        await RevokeAsync("revoke", leasedKeys);
+        if (keys <= SinglePutsMax)
+        {
+            await ReplaySinglePutsAsync();
+        }
     }
 
     public void Dispose()
@@ -81,19 +84,23 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
         return filled;
     }
 
-    private Task ReplayAsync(long revision) =>
-        StepAsync("replay-history", cancel => _caller.WatchAsync(Prefix(All), revision + 1, keys, cancel));
+    private Task ReplayAsync(string step, long revision) =>
+        StepAsync(step, cancel => _caller.WatchAsync(Prefix(All), revision + 1, keys, cancel));
 
-    private async Task RevokeAsync(string step, int leasedKeys)
+    /// <summary>Replays one event per revision. As in the other replay, a restart first empties the caches.</summary>
+    private async Task ReplaySinglePutsAsync()
     {
-        var lease = await _caller.GrantAsync(seconds: 3_600);
-        await WriteAsync(leasedKeys, i => Put($"/leased{KeyOf(i)}", "x", lease), CancellationToken.None);
-        await StepAsync(step, _ => _caller.RevokeAsync(lease));
+        var revision = await _caller.RevisionAsync();
+        await RepeatAsync(32, keys, i => _caller.PutAsync(KeyOf(i), NewValue()), CancellationToken.None);
+        node.Stop();
+        StartNode();
+        await WaitUntilIdleAsync();
+        await ReplayAsync(SinglePutsReplay, revision);
     }
 
     private async Task ReadHistoryAsync(long revision)
     {
-        await ReplayAsync(revision);
+        await ReplayAsync(Replay, revision);
         await StepAsync("old-reads-5000", cancel => RepeatAsync(
             Callers, 5_000, i => _caller.RangeAsync(new(Key(ScatteredKey(i))) { Revision = revision }), cancel));
         await StepAsync("old-list-of-a-tenth", async cancel =>
@@ -129,7 +136,9 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
 
     private async Task DeleteAsync()
     {
-        await RevokeAsync("revoke-a-fifth", keys / 5);
+        var lease = await _caller.GrantAsync(seconds: 3_600);
+        await WriteAsync(keys / 5, i => Put($"/leased{KeyOf(i)}", "x", lease), CancellationToken.None);
+        await StepAsync(Revocation, _ => _caller.RevokeAsync(lease));
         await StepAsync("delete-half", async _ => Expect(keys / 2, await _caller.DeleteAsync(KindOf(0), KindOf(5))));
         await StepAsync(
             "first-key-20", cancel => RepeatAsync(Callers, 20, _ => _caller.RangeAsync(Prefix(All, limit: 1)), cancel));
@@ -172,11 +181,16 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
         await _caller.RevokeAsync(lease);
     }
 
+    private void StartNode()
+    {
+        node.Start($"{flags} --quota-backend-bytes {8L << 30} {StoreNode.InitialCluster(node)}");
+        node.WaitUntilHealthy();
+    }
+
     private async Task StartAsync(string name)
     {
         var clock = Stopwatch.StartNew();
-        node.Start($"{flags} --quota-backend-bytes {8L << 30} {StoreNode.InitialCluster(node)}");
-        node.WaitUntilHealthy();
+        StartNode();
         var time = clock.Elapsed.TotalMilliseconds;
         await WaitUntilIdleAsync();
         report(new(name, time, node.Process.CpuTime().TotalMilliseconds, Pause: 0, node.MemoryMebibytes("VmRSS")));

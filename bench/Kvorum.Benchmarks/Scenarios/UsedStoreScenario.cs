@@ -7,9 +7,19 @@ namespace Kvorum.Benchmarks;
 internal static class UsedStoreScenario
 {
     private const int KeysUnit = 500;
+    private const int SmallKeys = StoreLife.SinglePutsMax;
+    private const int LargeKeys = 500_000;
 
     /// <summary>In milliseconds.</summary>
     private const int ShownPauseMin = 250;
+
+    /// <summary>The steps of the summary. A loss is shown at the size where RocksDB is further behind etcd.</summary>
+    private static readonly Dictionary<string, (int Keys, string Row)> Headlines = new()
+    {
+        [StoreLife.Replay] = (SmallKeys, $"replaying {SmallKeys:N0} events, 100 per revision"),
+        [StoreLife.SinglePutsReplay] = (SmallKeys, $"replaying {SmallKeys:N0} single puts"),
+        [StoreLife.Revocation] = (LargeKeys, $"revoking a lease with {LargeKeys / 5:N0} keys"),
+    };
 
     public static string[] Stores { get; } = [Programs.Etcd, "memory", "rocksdb"];
 
@@ -42,11 +52,11 @@ internal static class UsedStoreScenario
         return costs.Exists(HasKvorumFailed) ? 1 : 0;
     }
 
-    /// <summary>A table of CPU time and memory, and one of the steps that pause a store of the last size.</summary>
-    public static async Task<string> MeasureAsync(int rounds, params int[] sizes)
+    /// <returns>The summary's table; and one of the other steps, followed by the pauses of the larger store.</returns>
+    public static async Task<(string Headlines, string Others)> MeasureAsync(int rounds)
     {
-        ComparisonTable table = new(), pauses = new();
-        foreach (var keys in sizes)
+        ComparisonTable headlines = new(), table = new(), pauses = new();
+        foreach (var keys in (int[])[SmallKeys, LargeKeys])
         {
             var (costs, size) = (await LiveAsync(keys, rounds, Stores), $"{keys:N0} keys");
             if (costs.Find(run => run.Cost.Failure is not null || HasKvorumFailed(run)) is ({ } store, var failed))
@@ -54,13 +64,24 @@ internal static class UsedStoreScenario
                 throw new IOException($"{store}, {size}: {failed}");
             }
 
-            costs.ForEach(run => table.Add($"`{run.Cost.Step}`", size, run.Store, run.Cost.Cpu));
+            foreach (var run in costs)
+            {
+                if (!Headlines.TryGetValue(run.Cost.Step, out var headline))
+                {
+                    table.Add($"`{run.Cost.Step}`", size, run.Store, run.Cost.Cpu);
+                }
+                else if (headline.Keys == keys)
+                {
+                    headlines.Add($"{headline.Row}: CPU, ms", "", run.Store, run.Cost.Cpu);
+                }
+            }
+
             foreach (var life in costs.Chunk(costs.Count / rounds / Stores.Length))
             {
                 table.Add("most memory after a step, MiB", size, life[0].Store, life.Max(run => run.Cost.Mebibytes));
             }
 
-            var pausing = costs.GroupBy(run => run.Cost.Step).Where(step => keys == sizes[^1] && step
+            var pausing = costs.GroupBy(run => run.Cost.Step).Where(step => keys == LargeKeys && step
                 .GroupBy(run => run.Store, run => run.Cost.Pause).Any(own => own.Median() >= ShownPauseMin));
             foreach (var run in pausing.SelectMany(step => step))
             {
@@ -68,7 +89,7 @@ internal static class UsedStoreScenario
             }
         }
 
-        return $"{table}\n\n{pauses}";
+        return ($"{headlines}", $"{table}\n\n{pauses}");
     }
 
     private static bool HasKvorumFailed((string Store, StepCost Cost) run) =>
