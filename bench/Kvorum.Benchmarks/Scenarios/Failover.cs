@@ -156,8 +156,11 @@ internal static class Failover
     private static void WaitUntilConnected(StoreNode node, int peers) => Http.Poll(() =>
     {
         var metrics = Http.Get($"{node.Url}/metrics").Split('\n');
-        var connected = metrics.Count(line => line.EndsWith(" 1", StringComparison.Ordinal)
-            && line.Split('{')[0] is "kvorum_peer_connected" or "etcd_network_active_peers");
+        var ones = metrics.Where(line => line.EndsWith(" 1", StringComparison.Ordinal))
+            .ToLookup(line => line.Split('{')[0]);
+
+        // Kvorum exports both families, and its earlier releases only the first.
+        var connected = Math.Max(ones["kvorum_peer_connected"].Count(), ones["etcd_network_active_peers"].Count());
         return connected == peers ? metrics : null;
     });
 }
