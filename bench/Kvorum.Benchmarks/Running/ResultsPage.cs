@@ -11,6 +11,9 @@ internal sealed class ResultsPage(string path = "docs/benchmarks.md")
     public static string Machine => $"The machine has {Environment.ProcessorCount} cores "
         + $"({Regex.Match(File.ReadAllText("/proc/cpuinfo"), @"model name\s*: (.*)").Groups[1].Value}).";
 
+    public bool NamesThisMachine => File.ReadAllText(_path)
+        .ReplaceLineEndings("\n").Contains($"<!-- machine -->\n{Machine}", StringComparison.Ordinal);
+
     public void Replace(string marker, string table)
     {
         var (begin, end) = ($"<!-- {marker} -->", $"<!-- /{marker} -->");

@@ -62,13 +62,13 @@ internal sealed class StoreNode(Workspace workspace, string program, string name
 }
 
 /// <summary>The result of 'kvorum bench': calls per second, and microseconds.</summary>
-internal sealed record LoadReport(double Rate, double Median, double Percentile99, double ServerCpu)
+internal sealed record LoadReport(double Rate, double Median, double ServerCpu)
 {
     public static LoadReport Parse(string json)
     {
         var load = JsonNode.Parse(json)?["load"]?[0];
         return load?["failures"] is JsonObject { Count: 0 }
-            ? new(Figure("calls_per_second"), Figure("p50_us"), Figure("p99_us"), Figure("server_cpu_us_per_call"))
+            ? new(Figure("calls_per_second"), Figure("p50_us"), Figure("server_cpu_us_per_call"))
             : throw new InvalidOperationException($"Requests failed: {load?["failures"]}");
 
         double Figure(string name) => (double?)load[name] ?? double.NaN;

@@ -18,6 +18,9 @@ internal sealed class EtcdComparison(int rounds)
     private static string Version =>
         $"Kvorum {Regex.Replace(Programs.Run(Programs.Published, "version").Trim(), @"\.\d{14}\.g(\w+)", " ($1)")}";
 
+    /// <summary>A table names its machine if the manual's other tables come from another one.</summary>
+    private string OtherMachine => _manual.NamesThisMachine ? "" : $"\n{ResultsPage.Machine}";
+
     public static async Task<int> RunAsync(Arguments arguments)
     {
         var rounds = arguments.Count(0, 3);
@@ -41,10 +44,14 @@ internal sealed class EtcdComparison(int rounds)
         }
 
         var comparison = new EtcdComparison(rounds);
+        if (!tables.Keys.Except(names).Any())
+        {
+            comparison._manual.Replace("machine", ResultsPage.Machine);
+        }
+
         foreach (var name in names)
         {
             await tables[name](comparison);
-            comparison._manual.Replace("machine", ResultsPage.Machine);
         }
 
         return 0;
@@ -82,7 +89,7 @@ internal sealed class EtcdComparison(int rounds)
         var freezes = rounds * FreezesPerRound;
         var table = await SilentNodeScenario.MeasureAsync(freezes);
         Console.WriteLine($"silent-node\n\n{table}\n");
-        _manual.Replace("silent-node", $"{table}\n\n{Version}, {freezes} rounds.");
+        _manual.Replace("silent-node", $"{table}\n\n{Version}, {freezes} rounds.{OtherMachine}");
     }
 
     private async Task MeasureIdleNodeAsync() =>
@@ -102,6 +109,6 @@ internal sealed class EtcdComparison(int rounds)
     private void Write(string name, string table, params ResultsPage[] pages)
     {
         Console.WriteLine($"{name}\n\n{table}\n");
-        Array.ForEach(pages, page => page.Replace(name, $"{table}\n\n{_conditions}"));
+        Array.ForEach(pages, page => page.Replace(name, $"{table}\n\n{_conditions}{OtherMachine}"));
     }
 }
