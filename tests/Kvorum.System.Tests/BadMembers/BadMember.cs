@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using Kvorum.SystemTests.Mistakes;
 using Kvorum.SystemTests.Procedures;
 
@@ -72,11 +71,7 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
         new("installing a snapshot", async t =>
         {
             await t.Bad.StopAsync();
-            for (var i = 0; i < 40; i++)
-            {
-                await t.Healthy.PutAsync($"app/large/{i}", RandomNumberGenerator.GetBytes(500_000));
-            }
-
+            await t.OutrunAsync();
             t.Bad.Start();
             await t.RefusesAsync("far behind");
         })

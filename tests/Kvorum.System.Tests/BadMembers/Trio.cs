@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using Kvorum.Client;
 using Kvorum.SystemTests.Mistakes;
@@ -73,6 +74,30 @@ internal sealed class Trio : IAsyncDisposable
     {
         Bad.Start();
         return Wait.UntilAsync(finding, 2 * Wait.Usual, () => Bad.Log.Contains($"Problem {finding}"));
+    }
+
+    /// <summary>Writes until the stopped bad member can catch up only from a snapshot of at least 20 MB.</summary>
+    /// <remarks>No fixed amount is enough: a leader keeps a silent member's entries for an election timeout.</remarks>
+    public async Task OutrunAsync()
+    {
+        await WriteAsync(values: 40);
+        var end = (await StatesAsync()).Max(state => state.LastLogIndex);
+        await Deployment.EventuallyAsync(() => $"logs that begin after {end}", async () =>
+        {
+            await WriteAsync(values: 5);
+            return (await StatesAsync()).All(state => state.LogStartIndex > end);
+        });
+
+        Task<NodeState[]> StatesAsync() =>
+            Task.WhenAll(Urls[1..].Select(async url => NodeState.Parse(await _http.GetStringAsync(new Uri(url)))));
+
+        async Task WriteAsync(int values)
+        {
+            for (var i = 0; i < values; i++)
+            {
+                await Healthy.PutAsync($"app/large/{i}", RandomNumberGenerator.GetBytes(500_000));
+            }
+        }
     }
 
     /// <summary>Waits until the bad member gives this reason for serving no linearizable read.</summary>
