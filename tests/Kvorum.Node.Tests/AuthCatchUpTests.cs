@@ -28,9 +28,15 @@ public sealed class AuthCatchUpTests
         await (how == "joins" ? Task.CompletedTask : cluster.StopAsync(node));
         var leader = await cluster.LeaderAsync();
         await FillAsync(leader);
+        var filled = leader.Status.LastLogIndex;
+        using var limit = new CancellationTokenSource(TestCluster.Patience);
         foreach (var running in fromSnapshot ? cluster.Nodes : [])
         {
-            await running.TakeSnapshotAsync(TestContext.Current.CancellationToken);
+            while (running.Status.LogStartIndex <= filled) // A leader keeps its log for a peer that it has just heard.
+            {
+                await TestCluster.PutAsync(leader, "k", "v");
+                await running.TakeSnapshotAsync(limit.Token);
+            }
         }
 
         await FillAsync(leader);
@@ -51,6 +57,7 @@ public sealed class AuthCatchUpTests
         }
 
         await TestCluster.UntilAsync("the rules", () => cluster[node] is { IsAuthKnown: true, Auth.IsEnabled: true });
+        Assert.Equal(fromSnapshot, cluster[node].Metrics.SnapshotsInstalled > 0);
         Assert.NotEmpty(observer.WasKnown);
         Assert.DoesNotContain(true, observer.WasKnown);
     }
