@@ -13,7 +13,9 @@ internal sealed class GrpcClient(Uri server, SslClientAuthenticationOptions? tls
 
     private readonly HttpClient _http = new(new SocketsHttpHandler
     {
-        EnableMultipleHttp2Connections = true,
+        // Tests of per-connection limits need exactly one connection. If the handler may open several, it sometimes
+        // opens a second one even for sequential calls.
+        EnableMultipleHttp2Connections = false,
         SslOptions = tls ?? new SslClientAuthenticationOptions(),
     })
     {
