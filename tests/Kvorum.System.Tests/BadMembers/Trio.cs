@@ -76,7 +76,7 @@ internal sealed class Trio : IAsyncDisposable
         return Wait.UntilAsync(finding, 2 * Wait.Usual, () => Bad.Log.Contains($"Problem {finding}"));
     }
 
-    /// <summary>Writes until the stopped bad member can catch up only from a snapshot of at least 20 MB.</summary>
+    /// <summary>Writes until the stopped bad member can catch up only from a snapshot of about 20 MB.</summary>
     /// <remarks>No fixed amount is enough: a leader keeps a silent member's entries for an election timeout.</remarks>
     public async Task OutrunAsync()
     {
