@@ -48,9 +48,6 @@ public sealed class AspireTests(PackageFeed feed) : IDisposable
     public async Task The_sample_runs_in_a_clone_and_keeps_its_data_between_runs()
     {
         var folder = $"{feed.Clone}/{Sample}";
-
-        // This compiles the whole server. An AppHostProcess would start a new compiler for each project.
-        await Tool.DotnetAsync($"{folder}/AppHost", "build", Tool.CompilerServer);
         using (var first = await StartShopAsync(folder))
         {
             await PutAsync("/carts/ada/tea");
