@@ -119,6 +119,7 @@ public sealed class WorkerFailureTests(ClusterFixture nodes) : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_command_line_and_the_listing_show_the_error_as_text()
     {
         const string Error = "System.FormatException: [red]secret\e\n";

@@ -79,6 +79,7 @@ public sealed class HistoryTrimTests
     }
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData(8)]
     [InlineData(40)] // A quarter of the node's files is more than is free.
     public async Task Only_a_lasting_shortage_that_a_trim_can_end_limits_history(int historyMiB)

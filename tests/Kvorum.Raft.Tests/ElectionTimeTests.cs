@@ -1,6 +1,7 @@
 namespace Kvorum.Raft.Tests;
 
 /// <summary>The virtual milliseconds from a leader's failure to its successor's first commit.</summary>
+[Trait("Campaign", "sample")]
 public sealed class ElectionTimeTests(ITestOutputHelper output)
 {
     private const int Runs = 300;

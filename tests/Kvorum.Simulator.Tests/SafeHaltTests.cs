@@ -25,6 +25,7 @@ public class SafeHaltTests
     /// entry behind it, the cluster mends itself and goes on, and every rule holds.
     /// </summary>
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData(2, 1, 0)]
     [InlineData(2, 4, 0)]
     [InlineData(3, 1, 0)]

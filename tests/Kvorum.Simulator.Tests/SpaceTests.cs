@@ -21,6 +21,7 @@ public class SpaceTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public void Writes_wait_for_a_small_window_under_faults_and_runs_repeat_exactly()
     {
         var plans = Enumerable.Range(1, 10_000).Select(seed => Simulation.Plan((ulong)seed, voters: 3))

@@ -65,6 +65,7 @@ public sealed class OpenPathTests
     }
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData(DiskErrors.NoSpace, 100)]
     [InlineData(30, 0)] // EROFS stands for the errors that are not retried.
     public void After_an_error_from_any_disk_call_a_node_writes_again_or_stops_with_the_reason(

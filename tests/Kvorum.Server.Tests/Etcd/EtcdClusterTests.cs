@@ -232,6 +232,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
 
     /// <summary>What those do who keep many objects here: pages of one revision, a watch from there on.</summary>
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Etcd_13_8_five_thousand_objects_are_created_listed_by_pages_watched_and_compacted()
     {
         const int Objects = 5_000;

@@ -62,6 +62,7 @@ public sealed class EtcdRangeStreamTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_range_may_exceed_the_memory_budget_and_64_MiB_except_for_the_dotnet_client()
     {
         await using var cluster = new TestCluster(nodes: 1);

@@ -94,6 +94,7 @@ public sealed class ReplacedClusterTests
     }
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData("a restore that never formed")]
     [InlineData("a new empty cluster")]
     [InlineData("another cluster's backup")]
@@ -139,6 +140,7 @@ public sealed class ReplacedClusterTests
     }
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData(2)]
     [InlineData(3)]
     public async Task A_removed_member_that_is_forced_at_once_does_not_stop_the_leader(int removed)
@@ -339,6 +341,7 @@ public sealed class ReplacedClusterTests
 
     /// <summary>The backup is older than the third member's address, and an archive names no member at all.</summary>
     [Theory]
+    [Trait("Campaign", "sample")]
     [InlineData("joined", false)]
     [InlineData("joined", true)]
     [InlineData("moved", false)]

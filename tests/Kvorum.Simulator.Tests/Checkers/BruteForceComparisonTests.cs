@@ -8,6 +8,7 @@ public class BruteForceComparisonTests
         Agree(new TotalOrderChecker(), Differential.TotalOrder);
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public void The_linearizability_judge_says_what_brute_force_says() =>
         Agree(new LinearizabilityChecker(), Differential.Linearizability);
 

@@ -21,6 +21,7 @@ public sealed class IdentityModelTests(ITestOutputHelper output)
             found => $"{found.Fault}" == fault && found.World.Trace.Any(step => $"{step.Act}" == act));
 
     [Theory]
+    [Trait("Campaign", "sample")]
     [MemberData(nameof(Setups))]
     public void Short_sequences_violate_nothing_but_the_stated_limits(bool isGrown, bool isSupervised, int oldMachines)
     {

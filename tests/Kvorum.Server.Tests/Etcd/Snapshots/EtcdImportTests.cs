@@ -252,6 +252,7 @@ public sealed partial class EtcdImportTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_damaged_file_is_refused_wherever_the_damage_is()
     {
         for (var i = 0; i < 200; i++)
