@@ -7,7 +7,6 @@ public abstract partial class EngineContractTests
 {
     /// <summary>Long keys overflow the log of changes, and thin out the samples.</summary>
     [Theory]
-    [Trait("Campaign", "sample")]
     [InlineData(0)]
     [InlineData(12_000)]
     public void Counts_equal_scans_at_any_revision_while_keys_come_and_go(int padding)
@@ -31,7 +30,8 @@ public abstract partial class EngineContractTests
             for (var i = 0; i < 4; i++)
             {
                 var asked = i == 3 ? old : view;
-                var revision = new[] { 1, asked.CompactedRevision, asked.Revision - (i % 2 * random.Next(100)) }.Max();
+                var revision = Math.Max(asked.Revision - (i % 2 * random.Next(100)), asked.CompactedRevision);
+                revision = Math.Max(1, revision);
                 var start = EngineScript.Bytes(i == 0 ? "" : $"{random.Next(2_000):d4}");
                 var end = EngineScript.Bytes(Key());
                 var range = random.Next(2) == 0 ? KeyRange.From(start) : KeyRange.Between(start, end);
