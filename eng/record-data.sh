@@ -17,7 +17,7 @@ trap 'jobs -pr | xargs -r kill -KILL' EXIT
 client_url() { echo "http://127.0.0.1:$((port + 2 * $1 - 2))"; }
 peer_url() { echo "http://127.0.0.1:$((port + 2 * $1 - 1))"; }
 kvorum() { "$program" "$@" --endpoints "$(client_url 1)" --timeout 60s "${login[@]}"; }
-etcd_client() { etcdctl --endpoints "$(client_url "${node:-1}")" --command-timeout 60s "${login[@]}" "$@"; }
+etcd_client() { etcdctl --endpoints "$(client_url "${node:-1}")" --{dial,command}-timeout=60s "${login[@]}" "$@"; }
 
 start_nodes() {
   local number

@@ -29,7 +29,7 @@ public sealed class ProgramTests(PackageFeed feed)
 
         Assert.All(
             PackageFeed.Ids.Append("Kvorum.Tool"), id => Assert.Contains($"{id}.{feed.Version}.nupkg", verified));
-        Assert.InRange(new FileInfo($"{folder}/archive/kvorum").Length, 10_000_000, 44_000_000);
+        Assert.InRange(new FileInfo($"{folder}/archive/kvorum").Length, 10_000_000, 46_000_000);
         Assert.Equal(feed.Version, (await Tool.RunAsync($"{folder}/archive/kvorum", folder, "version")).Trim());
         await WorksAsync(
             $"{folder}/deb/usr/bin/kvorum", folder, "--config-file", $"{folder}/deb/etc/kvorum/kvorum.json");

@@ -34,6 +34,8 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         { "0.5", "rocksdb", 326605006u, 0x3c0d6b0dd8e2037f },
         { "0.6", "memory", 1655941433u, 0x4701182942b7c948 },
         { "0.6", "rocksdb", 3238198624u, 0x5adde019e1039540 },
+        { "0.7", "memory", 3691918321u, 0x050e14f7b0179873 },
+        { "0.7", "rocksdb", 737078967u, 0x4be24ea8fa1b6727 },
     };
 
     public static TheoryData<string, string, uint, long> Archives =>
