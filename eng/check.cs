@@ -35,6 +35,7 @@ Step[] steps =
     new("format", ["build"], IsBackground: true),
     new("test", ["tools", "build"]),
     new("released", ["tools", "build"], IsBackground: true),
+    new("clients", ["released"], IsBackground: true),
     new("release", ["test"], IsBackground: true),
     new("web", ["test"], IsBackground: true),
     new("mutants-build", ["released", "web"], IsBackground: true),
@@ -50,12 +51,14 @@ Step[] steps =
     new("campaigns", ["image"]),
     new("packages", ["campaigns"]),
 
+    new("comparison", ["packages", "wine", "clients"]),
+
     new("simulation", ["release"], IsBackground: true),
     new("windows-disk", ["simulation"], IsBackground: true),
     new("mutants", ["mutants-build"], IsBackground: true),
 
     new("workflows", ["tools"], IsLong: true),
-    new("arm", ["packages", "recordings"], IsLong: true),
+    new("arm", ["comparison", "recordings"], IsLong: true),
     new("cluster-mutants", ["arm"], IsLong: true),
     new("starved", ["cluster-mutants", "mutants", "windows-disk"], IsLong: true),
 ];

@@ -71,7 +71,7 @@ step_tools() {
   mkdir "$RESULTS/tools"
   # shellcheck source=eng/tools.sh
   source eng/tools.sh "$RESULTS/tools" "$(size "" --long)"
-  declare -px | grep -E '^declare -x (PATH|KVORUM_TEST_(ETCD35|ARM64_LIBRARIES))=' > "$RESULTS/tools/new.env"
+  declare -px | grep -E '^declare -x (PATH|KVORUM_TEST_(ETCD35|GO|ARM64_LIBRARIES))=' > "$RESULTS/tools/new.env"
   mv "$RESULTS/tools/new.env" "$RESULTS/tools.env"
 }
 
@@ -107,6 +107,18 @@ step_released() {
   for commit in $KVORUM_TEST_RELEASES; do
     eng/released.sh "$commit" || (($? == 3)) # In a shallow clone, the tests that need it skip.
   done
+}
+
+# Lints the Go and Python clients of the comparison with a release. The build fills Go's cache for that test.
+step_clients() {
+  need "Go and etcd's client (eng/tools.sh)" test -d "${KVORUM_TEST_GO:-}"
+  need pyflakes3 type pyflakes3
+  local go=$PWD/eng/go.sh
+  cd tests/Kvorum.System.Tests/Comparison
+  pyflakes3 Python
+  "$("$go" env GOROOT)/bin/gofmt" -d Go | diff /dev/null -
+  "$go" build -C Go -o /dev/null
+  "$go" vet -C Go
 }
 
 # Only the libraries under the simulator have seeded bugs. They replace those in a copy of the program.
@@ -185,7 +197,12 @@ step_image() {
   tests/Kvorum.Deploy.Tests/image.sh "$RESULTS/images"
 }
 
-step_system() { run_campaigns Kvorum.System.Tests; }
+step_system() {
+  campaigns+=(--filter-not-class '*.ComparisonTests')
+  run_campaigns Kvorum.System.Tests
+}
+
+step_comparison() { run_tests Kvorum.System.Tests --filter-class '*.ComparisonTests'; }
 
 step_packages() {
   tune_jit

@@ -42,7 +42,7 @@ install_packages() {
   # Release 0.1 loads the system's RocksDB. The libraries of redis-server come with redis-tools.
   local packages=(debian-archive-keyring libc6-dev '?name(^librocksdb[0-9])' netavark aardvark-dns python3-etcd3 wine64) pair
   for pair in strace curl zsh fish chromium git gcc openssl podman runc iptables objdump:binutils \
-    etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \
+    pyflakes3 etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \
     mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs zip unzip jq wine; do
     has "${pair%:*}" || packages+=("${pair#*:}")
   done
@@ -74,6 +74,13 @@ Dir::Etc::sourcelist "$apt/sources.list"; Dir::Etc::sourceparts "-"; Dir::Cache 
 Dir::State::lists "$apt/lists"; Dir::State::status "$apt/status";
 END
   timeout -k 10 300 apt-get -c "$apt/apt.conf" update -q && unpack etcd35 -c "$apt/apt.conf" etcd-server etcd-client
+}
+
+# etcd's Go client with what it imports, and Go, from the same suite. eng/go.sh runs it.
+unpack_go() {
+  unpack go -c "$tools/apt/apt.conf" golang-1.24-{go,src} golang-etcd-server-dev golang-golang-x-{net,sys,text}-dev \
+    golang-google-{genproto,grpc,protobuf}-dev golang-github-{gogo-protobuf,golang-protobuf-1-5}-dev \
+    golang-github-coreos-go-{semver,systemd}-dev golang-go.uber-{atomic,multierr,zap}-dev
 }
 
 # .NET on Arm loads OpenSSL, of which Debian has no cross package.
@@ -113,3 +120,5 @@ unpack_program etcd etcd-server
 unpack_program redis-server redis-server redis-tools
 fetch "etcd 3.5" unpack_etcd35
 export KVORUM_TEST_ETCD35="$tools/etcd35/usr/bin"
+fetch "Go and etcd's client" unpack_go
+export KVORUM_TEST_GO="$tools/go"

@@ -8,12 +8,13 @@ namespace Kvorum.TestSupport;
 
 /// <summary>
 /// Stands between a client and a node. Frozen, it keeps every connection open and carries nothing: what a client sees
-/// of a machine that is gone without a word. It can also lose responses, delay data and limit its rate.
+/// of a machine that is gone without a word. It can also lose responses, delay data and limit its rate. With several
+/// nodes it is a TCP balancer, which gives connections to them in turn, and passes over a node that refuses one.
 /// </summary>
 public sealed class FrozenLink : IDisposable
 {
-    private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
-    private readonly Uri _node;
+    private readonly TcpListener _listener;
+    private readonly Uri[] _nodes;
     private readonly CancellationTokenSource _end = new();
     private readonly ConcurrentDictionary<TcpClient, bool> _connections = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -21,13 +22,23 @@ public sealed class FrozenLink : IDisposable
     /// <summary>When each direction has sent all that it was given; requests first.</summary>
     private readonly TimeSpan[] _idleAt = new TimeSpan[2];
 
+    /// <summary>The end of each direction's last pause; requests first.</summary>
+    private readonly Task[] _pauses = [Task.CompletedTask, Task.CompletedTask];
+
     private volatile TaskCompletionSource _open = Opened();
     private volatile bool _dropsResponses;
     private int _accepted;
 
     public FrozenLink(string nodeUrl)
+        : this([nodeUrl])
     {
-        _node = new Uri(nodeUrl);
+    }
+
+    /// <param name="port">Where it listens; 0 for any free port.</param>
+    public FrozenLink(IEnumerable<string> nodeUrls, int port = 0)
+    {
+        _nodes = [.. nodeUrls.Select(url => new Uri(url))];
+        _listener = new(IPAddress.Loopback, port);
         _listener.Start();
         _ = AcceptAsync();
     }
@@ -37,6 +48,13 @@ public sealed class FrozenLink : IDisposable
     public void Freeze() => _open = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public void Thaw() => _open.TrySetResult();
+
+    /// <summary>Holds the data of one direction back for a while.</summary>
+    public void Pause(TimeSpan time, bool ofResponses) =>
+        Volatile.Write(ref _pauses[ofResponses ? 1 : 0], Task.Delay(time));
+
+    /// <summary>A larger block stalls its connection for good, as a wrong MTU does; null for no limit.</summary>
+    public int? BlockBytesMax { get; set; }
 
     /// <summary>From now on requests arrive, and responses do not.</summary>
     public void DropResponses() => _dropsResponses = true;
@@ -109,19 +127,31 @@ public sealed class FrozenLink : IDisposable
 
     private async Task CarryAsync(TcpClient client)
     {
-        Interlocked.Increment(ref _accepted);
+        var turn = Interlocked.Increment(ref _accepted) - 1;
         using var near = client;
-        using var far = new TcpClient { NoDelay = true };
         near.NoDelay = true;
+        for (var i = 0; i < _nodes.Length; i++)
+        {
+            if (await TryCarryAsync(near, _nodes[(turn + i) % _nodes.Length]))
+            {
+                return;
+            }
+        }
+    }
+
+    private async Task<bool> TryCarryAsync(TcpClient near, Uri node)
+    {
+        using var far = new TcpClient { NoDelay = true };
         _connections[far] = true;
         try
         {
-            await far.ConnectAsync(_node.Host, _node.Port, _end.Token);
+            await far.ConnectAsync(node.Host, node.Port, _end.Token);
             await Task.WhenAny(CarryAsync(near, far, isResponse: false), CarryAsync(far, near, isResponse: true));
+            return true;
         }
         catch (Exception e) when (e is OperationCanceledException or SocketException or ObjectDisposedException)
         {
-            // The end, or the node is gone.
+            return false; // The end, or the node is gone.
         }
         finally
         {
@@ -155,12 +185,14 @@ public sealed class FrozenLink : IDisposable
             {
                 await Task.Delay(Delay + TimeToSend(count, isResponse ? 1 : 0), _end.Token);
                 await _open.Task.WaitAsync(_end.Token);
+                await Volatile.Read(ref _pauses[isResponse ? 1 : 0]).WaitAsync(_end.Token);
                 if (DropsResponsesFrom is { } start && block.AsSpan(0, count).StartsWith(Encoding.UTF8.GetBytes(start)))
                 {
                     DropResponses();
                 }
 
-                isLosing |= isResponse && _dropsResponses; // A stream cannot go on after a gap.
+                // A stream cannot go on after a gap.
+                isLosing |= (isResponse && _dropsResponses) || count > BlockBytesMax;
                 count = isLosing ? 0 : count;
                 OnCarried?.Invoke(count);
                 await to.GetStream().WriteAsync(block.AsMemory(0, count), _end.Token);

@@ -41,6 +41,11 @@ public sealed partial class KvorumProcess : IDisposable
 
     public static string Folder { get; } = Path.GetDirectoryName(Binary) ?? "/";
 
+    /// <summary>For a process that lives for seconds, of which optimizing and spinning would take half.</summary>
+    public static IReadOnlyDictionary<string, string> ShortLived { get; } =
+        ((string[])["TC_CallCounting", "TieredPGO", "EnableWriteXorExecute", "ThreadPool_UnfairSemaphoreSpinLimit"])
+        .ToDictionary(name => $"DOTNET_{name}", _ => "0");
+
     public int Pid { get; }
 
     public bool HasExited => _process.HasExited;
@@ -82,15 +87,8 @@ public sealed partial class KvorumProcess : IDisposable
             start.Environment.Remove(name);
         }
 
-        // These processes live for seconds: optimizing hot code and spinning would take half of their processor time.
-        foreach (var name in (string[])
-            ["TC_CallCounting", "TieredPGO", "EnableWriteXorExecute", "ThreadPool_UnfairSemaphoreSpinLimit"])
-        {
-            start.Environment[$"DOTNET_{name}"] = "0";
-        }
-
         start.Environment["AWS_EC2_METADATA_DISABLED"] = "true";
-        foreach (var (name, value) in environment)
+        foreach (var (name, value) in ShortLived.Concat(environment))
         {
             start.Environment[name] = value;
         }

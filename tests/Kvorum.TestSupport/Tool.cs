@@ -85,7 +85,7 @@ public static class Tool
             ["DOTNET_CLI_TELEMETRY_OPTOUT"] = "1",
         });
 
-    internal static Process Start(
+    public static Process Start(
         string program, string folder, string[] arguments, IReadOnlyDictionary<string, string> environment)
     {
         var start = new ProcessStartInfo(program, arguments)

@@ -1,10 +1,11 @@
+using System.Security.Cryptography;
 using Kvorum.SystemTests.Mistakes;
 using Kvorum.SystemTests.Procedures;
 
 namespace Kvorum.SystemTests.BadMembers;
 
 /// <summary>A state of one member beside two healthy ones.</summary>
-/// <param name="Make">Puts the member into the state, and returns once that has settled.</param>
+/// <param name="Make">Puts the member into the state, and returns once that has begun.</param>
 internal sealed record BadMember(string Name, Func<Trio, Task> Make)
 {
     public static BadMember[] All => [.. Down, .. Behind, .. OfAnotherHistory];
@@ -12,7 +13,19 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
     /// <summary>Starts the three members. By default they form a cluster together.</summary>
     public Func<Trio, Task> Form { get; init; } = trio => trio.FormAsync();
 
+    /// <summary>Waits until today's version has noticed the state.</summary>
+    public Func<Trio, Task> Settle { get; init; } = _ => Task.CompletedTask;
+
+    /// <summary>Removes the cause of the state; null if only a new cluster is healthy again.</summary>
+    public Func<Trio, Task>? End { get; init; }
+
     public string[] Flags { get; init; } = [];
+
+    /// <summary>Whether the applications know only a TCP balancer in front of the members.</summary>
+    public bool IsBehindBalancer { get; init; }
+
+    /// <summary>Whether the state lasts only seconds, so that it is made again for each operation.</summary>
+    public bool IsBrief { get; init; }
 
     /// <summary>Whether the member's client port gives no response.</summary>
     public bool IsDown { get; init; }
@@ -22,34 +35,59 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
 
     private static BadMember[] Down =>
     [
-        new("killed", t => Task.Run(t.Bad.Process.Kill)) { IsDown = true },
+        new("killed", t => Task.Run(t.Bad.Process.Kill)) { IsDown = true, End = t => t.StartBadAsync() },
 
         // The exception: a Go client that was connected before keeps asking it. A new one never finishes connecting.
-        new("frozen", t => Task.Run(() => t.Bad.Process.Signal(KvorumProcess.SigStop))) { IsDown = true },
+        new("frozen", t => Task.Run(() => t.Bad.Process.Signal(KvorumProcess.SigStop)))
+        { IsDown = true, End = t => Task.Run(() => t.Bad.Process.Signal(KvorumProcess.SigCont)) },
 
-        new("removed", async t =>
-        {
-            await t.Deployment.KvorumAsync("member", "remove", t.Bad.Name);
-            await t.Bad.Process.WaitForExitAsync(Wait.Usual);
-        })
-        { IsDown = true },
+        new("removed", t => t.Deployment.KvorumAsync("member", "remove", t.Bad.Name))
+        { IsDown = true, Settle = t => t.Bad.Process.WaitForExitAsync(Wait.Usual) },
     ];
 
     private static BadMember[] Behind =>
     [
-        new("cut off", async t =>
+        new("cut off", t => t.Deployment.KvorumAsync("lab", "isolate", t.Bad.Name))
         {
-            await t.Deployment.KvorumAsync("lab", "isolate", t.Bad.Name);
-            await Deployment.EventuallyAsync(
+            Flags = ["--lab"],
+            FailsGoClients = true,
+            Settle = t => Deployment.EventuallyAsync(
                 () => "the loss of the leader",
-                async () => (await t.MetricsAsync()).Contains("\netcd_server_has_leader 0"));
-        })
-        { Flags = ["--lab"], FailsGoClients = true },
+                async () => (await t.MetricsAsync()).Contains("\netcd_server_has_leader 0")),
+            End = t => t.HealAsync(),
+        },
 
-        new("restarted without its peers", async t =>
+        WithoutPeers,
+        WithoutPeers with { Name = "restarted without its peers, behind a balancer", IsBehindBalancer = true },
+        WithoutPeers with { Name = "just started without its peers", IsBrief = true, Settle = _ => Task.CompletedTask },
+        WithoutEntries,
+        WithoutEntries with { Name = "restarted and unable to catch up, behind a balancer", IsBehindBalancer = true },
+
+        new("out of disk space", t => t.Deployment.KvorumAsync("lab", "full-disk", t.Bad.Name))
+        { Flags = ["--lab"], Settle = t => t.RefusesAsync("disk is full"), End = t => t.HealAsync() },
+
+        new("installing a snapshot", async t =>
         {
-            await t.Deployment.KvorumAsync("lab", "isolate", t.Bad.Name);
-            await t.Bad.RestartAsync();
+            await t.Bad.StopAsync();
+            await t.OutrunAsync();
+            await t.StartBadAsync();
+        })
+        {
+            Flags = ["--snapshot-log-bytes=4MiB", "--trailing-entries=1", "--snapshot-bytes-per-second=64KiB"],
+            Settle = t => t.RefusesAsync("far behind"),
+        },
+    ];
+
+    private static BadMember WithoutPeers => new("restarted without its peers", async t =>
+    {
+        await t.Deployment.KvorumAsync("lab", "isolate", t.Bad.Name);
+        await t.Bad.StopAsync();
+        await t.StartBadAsync();
+    })
+    {
+        Flags = ["--lab"],
+        Settle = async t =>
+        {
             await t.RefusesAsync("no leader since it started");
 
             // It could be the only survivor, so it must still serve a login and a local read.
@@ -58,25 +96,27 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
                 Tool.OfEtcd35("etcdctl"),
                 ["get", Trio.HistoryKey, "--consistency=s", .. alone, .. t.Deployment.Credentials.CommandFlags()]);
             Assert.Contains(Trio.History, read.Output);
-        })
-        { Flags = ["--lab"] },
+        },
+        End = t => t.HealAsync(),
+    };
 
-        new("out of disk space", async t =>
+    /// <summary>Its link drops full-sized packets. So it hears the leader, but gets none of what it has missed.</summary>
+    private static BadMember WithoutEntries => new("restarted and unable to catch up", async t =>
+    {
+        await t.Bad.StopAsync();
+        await t.Healthy.PutAsync("app/missed", RandomNumberGenerator.GetBytes(3000));
+        t.PeerLink!.BlockBytesMax = 1400; // Form has made the link.
+        await t.StartBadAsync();
+    })
+    {
+        Form = t => t.FormWithPeerLinkAsync(),
+        Settle = t => t.RefusesAsync("far behind"),
+        End = t => Task.Run(() =>
         {
-            await t.Deployment.KvorumAsync("lab", "full-disk", t.Bad.Name);
-            await t.RefusesAsync("disk is full");
-        })
-        { Flags = ["--lab"] },
-
-        new("installing a snapshot", async t =>
-        {
-            await t.Bad.StopAsync();
-            await t.OutrunAsync();
-            t.Bad.Start();
-            await t.RefusesAsync("far behind");
-        })
-        { Flags = ["--snapshot-log-bytes=4MiB", "--trailing-entries=1", "--snapshot-bytes-per-second=64KiB"] },
-    ];
+            t.PeerLink!.BlockBytesMax = null;
+            t.PeerLink.Reset();
+        }),
+    };
 
     private static BadMember[] OfAnotherHistory =>
     [
@@ -86,16 +126,19 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
             await t.Healthy.PutAsync(Trio.HistoryKey, "restored");
             await t.Deployment.KvorumAsync("snapshot", "save", backup);
             await t.Healthy.PutAsync(Trio.HistoryKey, Trio.History);
-            await t.Bad.RestoreAsync(backup);
-            await t.StartAndReportAsync("restore-waits");
-        }),
+            await t.Bad.WipeAsync();
+            await Deployment.RunAsync(t.Bad.Release?.Program ?? KvorumProcess.Binary, t.Bad.RestoreCommand(backup));
+            await t.StartBadAsync();
+        })
+        { Settle = t => t.ReportsAsync("restore-waits") },
 
         new("foreign-directory", async t =>
         {
             await t.Bad.RollBackAsync();
-            await t.StartAndReportAsync("foreign-directory");
+            await t.StartBadAsync();
         })
         {
+            Settle = t => t.ReportsAsync("foreign-directory"),
             Form = async t =>
             {
                 await t.FormAsync();
@@ -110,9 +153,10 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
         new("must-join", async t =>
         {
             await t.Bad.WipeAsync();
-            await t.StartAndReportAsync("must-join");
+            await t.StartBadAsync();
         })
         {
+            Settle = t => t.ReportsAsync("must-join"),
             Form = async t =>
             {
                 Deployment.Introduce(t.Bad);

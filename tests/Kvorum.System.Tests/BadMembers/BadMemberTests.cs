@@ -47,11 +47,12 @@ public sealed class BadMemberTests
             _locks.Add(("app/earlier-library", await library.LockAsync("app/earlier-library")));
             _locks.Add(("app/earlier-kvorum", await kvorum.LockAsync("app/earlier-kvorum")));
             await row.Make(trio);
+            await row.Settle(trio);
             await SeesChangeAsync(trio, "app/earlier", earlier);
             await trio.Deployment.Workload.PauseAsync();
-            await UseAsync(trio, library);
-            await UseAsync(trio, kvorum);
-            await (row.FailsGoClients ? ExpectFailureAsync(etcdctl) : UseAsync(trio, etcdctl));
+            await UseAsync(trio, row, library);
+            await UseAsync(trio, row, kvorum);
+            await (row.FailsGoClients ? ExpectFailureAsync(etcdctl) : UseAsync(trio, row, etcdctl));
             await CheckLocksAsync(trio);
         }
         catch (Exception e) when (e is not Xunit.Sdk.SkipException)
@@ -81,7 +82,7 @@ public sealed class BadMemberTests
         });
     }
 
-    private async Task UseAsync(Trio trio, Application application)
+    private async Task UseAsync(Trio trio, BadMember row, Application application)
     {
         await UntilAskedAsync("write", "Put|Txn", async key =>
         {
@@ -107,6 +108,7 @@ public sealed class BadMemberTests
         {
             // Kvorum's clients stay on the member that has served their login or their first read.
             methods += application.Name is "etcdctl" ? "" : "|Authenticate|Range";
+            await (row.IsBrief ? row.Make(trio) : Task.CompletedTask);
             var before = await trio.TimesAskedAsync(methods);
             for (var tries = 0; tries == 0 || await trio.TimesAskedAsync(methods) == before; tries++)
             {

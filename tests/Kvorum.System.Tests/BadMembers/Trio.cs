@@ -1,5 +1,9 @@
 using System.Globalization;
+using System.Net;
+using System.Net.Http.Json;
+using System.Net.Sockets;
 using System.Security.Cryptography;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Kvorum.Client;
 using Kvorum.SystemTests.Mistakes;
@@ -20,15 +24,18 @@ internal sealed class Trio : IAsyncDisposable
     /// <summary>Counts the connections to a member that is down, and so cannot count calls.</summary>
     private readonly FrozenLink? _link;
 
-    public Trio(BadMember row, Setup setup)
+    private readonly List<IDisposable> _kept = [];
+
+    /// <param name="isIdle">See <see cref="Deployment.IsIdle"/>.</param>
+    public Trio(BadMember row, Setup setup, bool isIdle = false)
     {
-        Deployment = new Deployment(setup);
+        Deployment = new Deployment(setup) { IsIdle = isIdle };
         Bad = Deployment.NewMember(Deployment.HiddenPort(0), isOutsider: true);
         All = [Bad, Deployment.NewMember(), Deployment.NewMember()];
         Array.ForEach(All, member => member.Set(row.Flags));
-        _link = row.IsDown ? new FrozenLink(Bad.ClientUrl) : null;
-        Urls = [_link?.Url.OriginalString ?? Bad.ClientUrl, All[1].ClientUrl, All[2].ClientUrl];
-        Healthy = Connect(Urls[1..]);
+        _link = row.IsDown ? Keep(new FrozenLink(Bad.ClientUrl)) : null;
+        Urls = row.IsBehindBalancer ? [StartGateway()] : [_link?.Url.OriginalString ?? Bad.ClientUrl, .. HealthyUrls];
+        Healthy = Keep(Connect(HealthyUrls));
         _http.DefaultRequestHeaders.Add(
             "Authorization", Login.BasicOf(Credentials.Root, Deployment.Credentials.RootPassword));
     }
@@ -39,65 +46,108 @@ internal sealed class Trio : IAsyncDisposable
 
     public Member[] All { get; }
 
-    /// <summary>The client URLs, with the bad member's first.</summary>
+    /// <summary>The client URLs, with the bad member's first; or a balancer's.</summary>
     public string[] Urls { get; }
 
     /// <summary>A client of the healthy members.</summary>
     public KvorumClient Healthy { get; }
 
+    /// <summary>What the bad member's peers reach it through, if its row has such a link.</summary>
+    public FrozenLink? PeerLink { get; private set; }
+
+    private string[] HealthyUrls => [All[1].ClientUrl, All[2].ClientUrl];
+
     public KvorumClient Connect(params string[] urls) => Deployment.Credentials.Connect(Credentials.Root, urls);
 
-    public Task FormAsync()
+    public async Task FormAsync()
     {
         Deployment.Introduce(All);
-        All.Start();
-        return HasVotersAsync(All.Length);
+        await StartAllAsync();
+        await (Bad.Etcd is null ? HasVotersAsync(All.Length) : Task.CompletedTask);
+    }
+
+    public Task FormWithPeerLinkAsync()
+    {
+        var hidden = $"http://127.0.0.1:{Deployment.HiddenPort(1)}";
+        Bad.Set($"--listen-peer-urls={hidden}");
+        PeerLink = Keep(new FrozenLink([hidden], new Uri(Bad.PeerUrl).Port));
+        return FormAsync();
     }
 
     public Task HasVotersAsync(int count) => Deployment.EventuallyAsync(() => $"{count} voters", async () =>
     {
-        var list = await Deployment.JsonAsync("member", "list", $"--endpoints={Bad.ClientUrl}");
-        return list["members"]!.AsArray().Count(one => $"{one!["kind"]} {one["may_vote"]}" is "voter true") == count;
+        await ListensAsync(Bad);
+        using var response = await _http.GetAsync(new Uri($"{Bad.ClientUrl}/v1/members"));
+        var members = JsonNode.Parse(await response.Content.ReadAsStringAsync())?["members"]?.AsArray() ?? [];
+        return members.Count(one => $"{one!["kind"]} {one["mayVote"]}" is "voter true") == count;
     });
 
     /// <summary>Enables authentication if the setup has it, and lets a healthy member lead.</summary>
     public async Task BeginAsync()
     {
         await Deployment.BeginAsync();
-        await Deployment.KvorumAsync("leader", "move", All[1].Name);
         await Healthy.PutAsync(HistoryKey, History);
-        using var direct = Connect(Bad.ClientUrl);
-        Assert.Equal(History, (await direct.GetAsync(HistoryKey))?.Text);
+        await SettleAsync();
     }
 
-    public Task StartAndReportAsync(string finding)
+    /// <summary>Waits until every member serves reads, and lets a healthy member lead.</summary>
+    public async Task SettleAsync()
     {
-        Bad.Start();
-        return Wait.UntilAsync(finding, 2 * Wait.Usual, () => Bad.Log.Contains($"Problem {finding}"));
+        foreach (var member in All)
+        {
+            using var direct = Connect(member.ClientUrl);
+            await Deployment.RetryAsync(
+                $"a read on {member.Name}", async () => Assert.Equal(History, (await direct.GetAsync(HistoryKey))?.Text));
+        }
+
+        await Deployment.EventuallyAsync(() => "a healthy leader", async () =>
+        {
+            var own = await PostAsync(Bad, "maintenance/status", new { });
+            var isLeading = $"{own?["leader"]}" == $"{own?["header"]?["member_id"]}";
+            if (isLeading && await PostAsync(All[1], "maintenance/status", new { }) is { } other)
+            {
+                await PostAsync(Bad, "maintenance/transfer-leadership", new { targetID = other["header"]?["member_id"] });
+            }
+
+            return !isLeading;
+        });
+    }
+
+    /// <summary>Returns as soon as the bad member accepts connections.</summary>
+    public Task StartBadAsync() => StartAsync(Bad);
+
+    /// <summary>Starts the members that are down.</summary>
+    public Task StartAllAsync() => Task.WhenAll(All.Where(member => !member.IsRunning).Select(StartAsync));
+
+    /// <summary>Ends the lab's faults.</summary>
+    public Task HealAsync() => Deployment.KvorumAsync("lab", "heal");
+
+    public Task ReportsAsync(string finding) =>
+        Wait.UntilAsync(finding, 2 * Wait.Usual, () => Bad.Log.Contains($"Problem {finding}"));
+
+    /// <summary>Writes values of 500 kB that do not compress.</summary>
+    public async Task WriteLargeValuesAsync(int count)
+    {
+        for (var i = 0; i < count; i++)
+        {
+            await Healthy.PutAsync($"app/large/{i}", RandomNumberGenerator.GetBytes(500_000));
+        }
     }
 
     /// <summary>Writes until the stopped bad member can catch up only from a snapshot of about 20 MB.</summary>
     /// <remarks>No fixed amount is enough: a leader keeps a silent member's entries for an election timeout.</remarks>
     public async Task OutrunAsync()
     {
-        await WriteAsync(values: 40);
+        await WriteLargeValuesAsync(count: 40);
         var end = (await StatesAsync()).Max(state => state.LastLogIndex);
         await Deployment.EventuallyAsync(() => $"logs that begin after {end}", async () =>
         {
-            await WriteAsync(values: 5);
+            await WriteLargeValuesAsync(count: 5);
             return (await StatesAsync()).All(state => state.LogStartIndex > end);
         });
 
         Task<NodeState[]> StatesAsync() =>
-            Task.WhenAll(Urls[1..].Select(async url => NodeState.Parse(await _http.GetStringAsync(new Uri(url)))));
-
-        async Task WriteAsync(int values)
-        {
-            for (var i = 0; i < values; i++)
-            {
-                await Healthy.PutAsync($"app/large/{i}", RandomNumberGenerator.GetBytes(500_000));
-            }
-        }
+            Task.WhenAll(HealthyUrls.Select(async url => NodeState.Parse(await _http.GetStringAsync(new Uri(url)))));
     }
 
     /// <summary>Waits until the bad member gives this reason for serving no linearizable read.</summary>
@@ -124,9 +174,55 @@ internal sealed class Trio : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        Healthy.Dispose();
+        _kept.ForEach(one => one.Dispose());
         _http.Dispose();
-        _link?.Dispose();
         await Deployment.DisposeAsync();
+    }
+
+    private static Task StartAsync(Member member)
+    {
+        member.Start();
+        return ListensAsync(member);
+    }
+
+    /// <summary>It asks the port and not the log, which differs between versions.</summary>
+    private static Task ListensAsync(Member member) =>
+        Deployment.EventuallyAsync(() => $"{member.Name} to listen", async () =>
+        {
+            using var socket = new TcpClient();
+            return await Record.ExceptionAsync(() => socket.ConnectAsync(IPAddress.Loopback, member.Port)) is null;
+        });
+
+    private T Keep<T>(T open)
+        where T : IDisposable
+    {
+        _kept.Add(open);
+        return open;
+    }
+
+    /// <summary>Starts etcd's TCP balancer, and returns its URL.</summary>
+    private string StartGateway()
+    {
+        var address = $"127.0.0.1:{Deployment.HiddenPort(2)}";
+        var members = string.Join(',', All.Select(member => new Uri(member.ClientUrl).Authority));
+        Keep(KvorumProcess.Start(
+            Tool.OfEtcd35("etcd"),
+            ["gateway", "start", $"--listen-addr={address}", $"--endpoints={members}", "--retry-delay=1s"],
+            new Dictionary<string, string>()));
+        return $"http://{address}";
+    }
+
+    /// <summary>Calls the JSON gateway, which etcd has too, as root.</summary>
+    /// <returns>Null after an error.</returns>
+    private async Task<JsonNode?> PostAsync(Member member, string call, object body)
+    {
+        const string LogIn = "auth/authenticate";
+        var root = new { name = Credentials.Root, password = Deployment.Credentials.RootPassword };
+        var login = Deployment.Setup.HasUsers && call != LogIn ? await PostAsync(member, LogIn, root) : null;
+        using var request = new HttpRequestMessage(HttpMethod.Post, $"{member.ClientUrl}/v3/{call}");
+        request.Content = JsonContent.Create(body);
+        request.Headers.TryAddWithoutValidation("Authorization", $"{login?["token"]}");
+        using var response = await _http.SendAsync(request);
+        return response.IsSuccessStatusCode ? JsonNode.Parse(await response.Content.ReadAsStringAsync()) : null;
     }
 }

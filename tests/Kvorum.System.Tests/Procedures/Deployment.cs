@@ -38,6 +38,9 @@ internal sealed class Deployment : IAsyncDisposable
 
     public bool EnablesAuthUnderLoad { get; set; }
 
+    /// <summary>Whether it runs without the workload and the probe.</summary>
+    public bool IsIdle { get; init; }
+
     public Workload Workload => _workload ?? throw new InvalidOperationException("No cluster was started.");
 
     public IReadOnlyList<Member> Running =>
@@ -113,7 +116,7 @@ internal sealed class Deployment : IAsyncDisposable
 
         await ServingAsync();
         Probe.Rules = ProbeRules.Strict;
-        await (EnablesAuthUnderLoad ? Workload.ProgressAsync() : StartWorkloadAsync());
+        await (IsIdle ? Task.CompletedTask : EnablesAuthUnderLoad ? Workload.ProgressAsync() : StartWorkloadAsync());
     }
 
     /// <summary>Waits until each running node serves a linearizable read to the application.</summary>

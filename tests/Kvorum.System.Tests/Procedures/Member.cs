@@ -26,6 +26,9 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
     /// <summary>Null for this build.</summary>
     public (string Name, string Program)? Release { get; set; }
 
+    /// <summary>The real etcd, if <see cref="Start"/> runs that.</summary>
+    public string? Etcd { get; set; }
+
     /// <summary>How it finds its cluster, and other settings. They replace the defaults of the same name.</summary>
     public string[] Flags { get; set; } = [];
 
@@ -67,7 +70,16 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
     public static bool LacksQuotasAndArchive(string? release) => release is "0.1" or "0.2";
 
     /// <param name="once">Settings for this start only.</param>
-    public void Start(params string[] once) => Launch(["serve", "--exit-when-stdin-closes", .. Settings, .. once]);
+    public void Start(params string[] once)
+    {
+        if (Etcd is not null)
+        {
+            StartEtcd(Etcd);
+            return;
+        }
+
+        Launch(["serve", "--exit-when-stdin-closes", .. Settings, .. once]);
+    }
 
     /// <summary>Starts Kvorum the way etcd is started: flags, but no command.</summary>
     public void StartAsEtcd() => Launch([.. Settings, "--exit-when-stdin-closes"]);
@@ -93,7 +105,7 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
 
     private void Launch(IEnumerable<string> arguments)
     {
-        if (!IsOutsider)
+        if (!IsOutsider && !deployment.IsIdle)
         {
             deployment.Probe.Cover(ClientUrl);
         }

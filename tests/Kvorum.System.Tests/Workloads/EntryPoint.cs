@@ -1,10 +1,15 @@
+using Kvorum.SystemTests.Comparison;
 using Kvorum.Workloads;
 
 namespace Kvorum.SystemTests.Workloads;
 
-/// <summary>Runs the tests, or one workload, which needs a process with its own heap limit.</summary>
+/// <summary>Runs the tests, or a client that needs a process of its own.</summary>
 internal static class EntryPoint
 {
-    public static Task<int> Main(string[] args) =>
-        args is [WorkloadProgram.Command, .. var rest] ? WorkloadProgram.RunAsync(rest) : TestProgram.Main(args);
+    public static Task<int> Main(string[] args) => args switch
+    {
+        [WorkloadProgram.Command, .. var rest] => WorkloadProgram.RunAsync(rest),
+        [LibraryProgram.Command, var folder] => new ReleasedLibraries(folder).Bind(LibraryProgram.RunAsync)(),
+        _ => TestProgram.Main(args),
+    };
 }

@@ -1,6 +1,4 @@
 using System.Globalization;
-using System.Reflection;
-using System.Runtime.Loader;
 using Kvorum.Client;
 
 namespace Kvorum.Workloads;
@@ -23,7 +21,7 @@ internal static class WorkloadProgram
         try
         {
             return await (arguments is [var name, var url, var folder]
-                ? RunWithReleaseAsync(name, url, folder)
+                ? new ReleasedLibraries(folder).Bind(RunTurnsAsync)(name, url)
                 : RunTurnsAsync(arguments[0], arguments[1]));
         }
         catch (Exception e)
@@ -31,17 +29,6 @@ internal static class WorkloadProgram
             await Console.Error.WriteLineAsync($"{e}");
             return 1;
         }
-    }
-
-    /// <summary>Loads this assembly again, bound to the released libraries. That saves compiling it for each.</summary>
-    private static Task<int> RunWithReleaseAsync(string name, string url, string folder)
-    {
-        var context = new ReleasedLibraries(folder);
-        var run = context.LoadFromAssemblyPath(typeof(WorkloadProgram).Assembly.Location)
-            .GetType($"{typeof(WorkloadProgram)}")
-            ?.GetMethod(nameof(RunTurnsAsync), BindingFlags.Static | BindingFlags.NonPublic)
-            ?? throw new MissingMethodException(nameof(WorkloadProgram), nameof(RunTurnsAsync));
-        return run.CreateDelegate<Func<string, string, Task<int>>>()(name, url);
     }
 
     private static async Task<int> RunTurnsAsync(string name, string url)
@@ -68,12 +55,5 @@ internal static class WorkloadProgram
         return failures.Count == 0
             ? 0
             : throw new IOException($"{failures.Count} failures. The first: {await failures.First}");
-    }
-
-    private sealed class ReleasedLibraries(string folder) : AssemblyLoadContext
-    {
-        protected override Assembly? Load(AssemblyName name) => name.Name?.Split('.') is ["Kvorum" or "Google", ..]
-            ? LoadFromAssemblyPath(Path.Combine(folder, $"{name.Name}.dll"))
-            : null;
     }
 }

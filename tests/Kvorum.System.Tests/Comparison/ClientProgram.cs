@@ -1,0 +1,106 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Text.Json;
+using System.Threading.Channels;
+
+namespace Kvorum.SystemTests.Comparison;
+
+/// <summary>A process that carries out each <see cref="Order"/> with a real client library.</summary>
+internal sealed class ClientProgram : IDisposable
+{
+    private const string Folder = "tests/Kvorum.System.Tests/Comparison";
+    private const string Python = "/usr/bin/python3";
+    private const int ErrorLinesMax = 30;
+
+    private readonly Process _process;
+    private readonly Channel<Order> _orders = Channel.CreateUnbounded<Order>();
+    private readonly ConcurrentQueue<string> _errors = [];
+    private readonly TaskCompletionSource<string[]> _calls = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private ClientProgram(string program, params string[] arguments)
+    {
+        _process = Tool.Start(program, Repository.At(Folder), arguments, KvorumProcess.ShortLived);
+        _ = SendOrdersAsync();
+        _ = ReadLinesAsync(_process.StandardOutput, OnOutput);
+        _ = ReadLinesAsync(_process.StandardError, OnError);
+    }
+
+    /// <summary>Each report that has arrived, with its <see cref="Stopwatch"/> timestamp.</summary>
+    public ConcurrentDictionary<(int Id, string Part), (Report Report, long At)> Reports { get; } = [];
+
+    /// <summary>Compiles the Go client; or skips the test.</summary>
+    public static async Task<string> BuildGoAsync(TemporaryDirectory directory)
+    {
+        Tool.Require(Python, "Debian package python3-etcd3");
+        Assert.SkipWhen(
+            Environment.GetEnvironmentVariable("KVORUM_TEST_GO") is null,
+            "KVORUM_TEST_GO does not name a folder with Go and etcd's client (eng/tools.sh).");
+        await Tool.RunAsync(Repository.At("eng/go.sh"), Repository.At($"{Folder}/Go"), "build", "-o", directory.At("go"));
+        return directory.At("go");
+    }
+
+    public static ClientProgram OfGo(string program) => new(program);
+
+    public static ClientProgram OfPython() => new(Python, "Python/client.py");
+
+    /// <param name="folder">It has Kvorum.Client.dll.</param>
+    public static ClientProgram OfLibrary(string folder) =>
+        new(Path.ChangeExtension(typeof(ClientProgram).Assembly.Location, null), LibraryProgram.Command, folder);
+
+    public async Task<string[]> CallsAsync()
+    {
+        await Wait.UntilAsync("a client program", 2 * Wait.Usual, () => _calls.Task.IsCompleted || _process.HasExited);
+        AssertRunning();
+        return await _calls.Task;
+    }
+
+    public void Send(Order order) => _orders.Writer.TryWrite(order);
+
+    public void AssertRunning() =>
+        Assert.False(_process.HasExited, $"{_process.StartInfo.FileName} has ended:\n{string.Join('\n', _errors)}");
+
+    public void Dispose()
+    {
+        _orders.Writer.Complete();
+        _process.Kill();
+        _process.WaitForExit();
+        _process.Dispose();
+    }
+
+    private static async Task ReadLinesAsync(StreamReader reader, Action<string> take)
+    {
+        while (await reader.ReadLineAsync() is { } line)
+        {
+            take(line);
+        }
+    }
+
+    private async Task SendOrdersAsync()
+    {
+        await foreach (var order in _orders.Reader.ReadAllAsync())
+        {
+            await _process.StandardInput.WriteLineAsync(JsonSerializer.Serialize(order));
+        }
+    }
+
+    private void OnOutput(string line)
+    {
+        if (!_calls.Task.IsCompleted)
+        {
+            _calls.SetResult(line.Split(','));
+        }
+        else if (JsonSerializer.Deserialize<Report>(line) is { } report)
+        {
+            Reports.TryAdd((report.Id, report.Part), (report, Stopwatch.GetTimestamp()));
+        }
+    }
+
+    private void OnError(string line)
+    {
+        _errors.Enqueue(line);
+        if (_errors.Count > ErrorLinesMax)
+        {
+            _errors.TryDequeue(out _);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+using Kvorum.SystemTests.BadMembers;
+
+namespace Kvorum.SystemTests.Comparison;
+
+/// <summary>The dimensions that belong to a cluster, and so are the same for all trials that run on it.</summary>
+/// <param name="IsCompacted">Whether history is compacted after each change of the busy key.</param>
+internal sealed record Scene(BadMember State, bool IsEtcd, bool HasUsers, bool IsCompacted)
+{
+    public bool IsHealthy => State == ClusterStates.Healthy;
+
+    public bool HasEveryCall => IsHealthy || (ClusterStates.Outages.Contains(State) && !IsEtcd);
+
+    /// <summary>Every scene, the slowest first. The seed varies those beside a healthy majority.</summary>
+    public static Scene[] All(Random random) =>
+    [
+        .. from state in (BadMember[])[.. ClusterStates.Outages, ClusterStates.Healthy]
+           from isVaried in (bool[])[false, true]
+           select new Scene(state, IsEtcd: false, HasUsers: isVaried, IsCompacted: isVaried),
+        new(ClusterStates.Healthy, IsEtcd: true, HasUsers: false, IsCompacted: true),
+        new(ClusterStates.Healthy, IsEtcd: true, HasUsers: true, IsCompacted: false),
+        .. ClusterStates.OfEtcd.Select(state => new Scene(state, IsEtcd: true, HasUsers: false, IsCompacted: true)),
+        .. ClusterStates.BesideMajority.Select(state => Vary(state, random)),
+    ];
+
+    /// <summary>An outage, another fault, and a healthy cluster of each server.</summary>
+    public static Scene[] Sample(Random random) =>
+    [
+        Vary(random.GetItems(ClusterStates.Outages, 1)[0], random),
+        Vary(random.GetItems(ClusterStates.BesideMajority, 1)[0], random),
+        Vary(ClusterStates.Healthy, random),
+        Vary(ClusterStates.Healthy, random) with { IsEtcd = true },
+    ];
+
+    public override string ToString() =>
+        $"{(IsEtcd ? "etcd" : "kvorum")}: {State.Name}, {(HasUsers ? "users" : "open")}, "
+        + (IsCompacted ? "compacted" : "whole");
+
+    private static Scene Vary(BadMember state, Random random) =>
+        new(state, IsEtcd: false, HasUsers: random.Next(2) == 0, IsCompacted: random.Next(2) == 0);
+}

@@ -1,0 +1,149 @@
+namespace Kvorum.SystemTests.Comparison;
+
+/// <summary>
+/// Runs a scene's trials on three sides: the old server and the new server under the same clients, and the new server
+/// under the new library. On etcd only the libraries differ.
+/// </summary>
+internal sealed class SceneComparison : IAsyncDisposable
+{
+    /// <summary>The most trials that run at once on a side.</summary>
+    private const int RoundTrials = 400;
+
+    /// <summary>A suspected difference runs again in so many rounds, with so many clients in each.</summary>
+    private const int Repeats = 3;
+
+    private readonly Scene _scene;
+    private readonly string _release;
+    private readonly Stage _oldStage;
+    private readonly Stage _newStage;
+    private readonly ClientProgram _oldLibrary;
+    private readonly ClientProgram _newLibrary;
+    private readonly Dictionary<ClientKind, ClientProgram> _clients = [];
+
+    public SceneComparison(Scene scene, Build old, Build @new, string goProgram)
+    {
+        _scene = scene;
+        _release = old.Name;
+        _oldStage = new Stage(scene, old);
+        _newStage = new Stage(scene, @new);
+        _oldLibrary = ClientProgram.OfLibrary(old.Libraries);
+        _newLibrary = ClientProgram.OfLibrary(@new.Libraries);
+        _clients[ClientKind.Library] = _oldLibrary;
+        if (!scene.IsEtcd)
+        {
+            var go = ClientProgram.OfGo(goProgram);
+            _clients[ClientKind.Go] = go;
+            _clients[ClientKind.GoWithOneAttempt] = go;
+            _clients[ClientKind.GoRequiringLeader] = go;
+            _clients[ClientKind.Python] = ClientProgram.OfPython();
+        }
+    }
+
+    /// <summary>The differences that <see cref="AcceptedDifference"/> lists. They are not repeated.</summary>
+    public List<Difference> Accepted { get; } = [];
+
+    /// <summary>How many calls of the first rounds ended in each class with the new version.</summary>
+    public int[] CallsByClass { get; } = new int[Enum.GetValues<OutcomeClass>().Length];
+
+    public int Suspected { get; private set; }
+
+    /// <returns>The differences that showed in every repetition.</returns>
+    public async Task<List<Difference>> RunAsync(int trialsMax, Random random)
+    {
+        var calls = new Dictionary<ClientKind, string[]>();
+        foreach (var (kind, program) in _clients)
+        {
+            calls[kind] = await program.CallsAsync();
+        }
+
+        await _newLibrary.CallsAsync();
+        if (_scene is { IsHealthy: true, IsEtcd: false })
+        {
+            Assert.Superset((await _newStage.MethodsAsync()).Append("Put").ToHashSet(), calls[ClientKind.Go].ToHashSet());
+        }
+
+        List<Difference> suspects = [];
+        foreach (var trials in TrialTable.Of(_scene, calls, random).Take(trialsMax).Chunk(RoundTrials))
+        {
+            var pairs = await CompareAsync(trials);
+            pairs.FindAll(pair => pair is { Part: Report.Call }).ForEach(pair => CallsByClass[(int)pair.New.Class]++);
+            var worse = pairs.Where(pair => pair.New.IsWorseThan(pair.Old)).ToLookup(AcceptedDifference.Covers);
+            Accepted.AddRange(worse[true]);
+            suspects.AddRange(worse[false]);
+        }
+
+        Assert.True(CallsByClass[(int)OutcomeClass.Right] > 0, $"No call succeeded in {_scene}.");
+        Suspected = suspects.Count;
+        for (var repeat = 0; repeat < Repeats; repeat++)
+        {
+            suspects = await KeepRepeatedAsync(suspects);
+        }
+
+        return suspects;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var program in _clients.Values.Append(_newLibrary).Distinct())
+        {
+            program.Dispose();
+        }
+
+        await _oldStage.DisposeAsync();
+        await _newStage.DisposeAsync();
+    }
+
+    /// <summary>Keeps a difference if each of its new outcomes is worse than each of its old ones.</summary>
+    private async Task<List<Difference>> KeepRepeatedAsync(List<Difference> suspects)
+    {
+        List<Difference> pairs = [];
+        foreach (var trials in suspects.Select(one => one.Trial).Distinct().Chunk(RoundTrials / Repeats))
+        {
+            pairs.AddRange(await CompareAsync([.. Enumerable.Repeat(trials, Repeats).SelectMany(same => same)]));
+        }
+
+        var repeats = pairs.ToLookup(pair => (pair.Subject, pair.Trial, pair.Part));
+        return suspects.FindAll(suspect => repeats[(suspect.Subject, suspect.Trial, suspect.Part)] is var same
+            && same.All(one => same.All(other => one.New.IsWorseThan(other.Old)) && !AcceptedDifference.Covers(one)));
+    }
+
+    /// <returns>Every pair of outcomes, whether or not the new one is worse.</returns>
+    private async Task<List<Difference>> CompareAsync(Trial[] trials)
+    {
+        (Trial Trial, ClientProgram By)[] common = [.. trials.Select(trial => (trial, _clients[trial.Client]))];
+        var onOld = _scene.IsEtcd ? Task.FromResult<Dictionary<string, Outcome>[]>([]) : _oldStage.RunAsync(common);
+
+        // A trial of the library runs with both libraries, one right after the other.
+        var onNew = _newStage.RunAsync([.. common.SelectMany(one =>
+            one.Trial.Client is ClientKind.Library ? [one, (one.Trial, _newLibrary)] : new[] { one })]);
+        try
+        {
+            await Task.WhenAll(onOld, onNew);
+        }
+        finally
+        {
+            _clients.Values.Append(_newLibrary).Distinct().ToList().ForEach(program => program.Send(new(Order.Close)));
+        }
+
+        var (olds, news) = (await onOld, new Queue<Dictionary<string, Outcome>>(await onNew));
+        List<Difference> pairs = [];
+        foreach (var (index, trial) in trials.Index())
+        {
+            var shared = news.Dequeue();
+            pairs.AddRange(_scene.IsEtcd ? [] : PairsOf(Subject.Server, trial, olds[index], shared));
+            pairs.AddRange(trial.Client is ClientKind.Library ? PairsOf(Subject.Library, trial, shared, news.Dequeue()) : []);
+        }
+
+        return pairs;
+    }
+
+    /// <summary>A patient call on a healthy cluster must succeed, so that two broken sides are not equal.</summary>
+    private IEnumerable<Difference> PairsOf(
+        Subject subject, Trial trial, Dictionary<string, Outcome> old, Dictionary<string, Outcome> @new)
+    {
+        var mustSucceed = _scene.IsHealthy && trial is { DeadlineSeconds: TrialTable.PatientSeconds, Pause: null };
+        return from part in trial.Parts
+               let expected = mustSucceed && part is Report.Call ? old[part] with { Class = OutcomeClass.Right } : old[part]
+               select new Difference(_release, _scene, subject, trial, part, expected, @new[part]);
+    }
+}

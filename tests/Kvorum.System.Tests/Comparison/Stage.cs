@@ -1,0 +1,71 @@
+using Kvorum.SystemTests.BadMembers;
+using Kvorum.SystemTests.Mistakes;
+using Kvorum.SystemTests.Procedures;
+
+namespace Kvorum.SystemTests.Comparison;
+
+/// <summary>A version of the product.</summary>
+/// <param name="Libraries">The folder with its client library.</param>
+internal sealed record Build(string Name, string Program, string Libraries)
+{
+    public static Build Today { get; } = new("today", KvorumProcess.Binary, AppContext.BaseDirectory);
+
+    public static async Task<Build> OfAsync(string release)
+    {
+        var program = await ReleasedBuild.ProgramAsync(release);
+        return new(release, program, Path.GetDirectoryName(program) ?? "");
+    }
+}
+
+/// <summary>A scene's cluster on one version of the server. It is used again if the scene's fault can end.</summary>
+internal sealed class Stage(Scene scene, Build server) : IAsyncDisposable
+{
+    private Trio? _trio;
+
+    /// <summary>Runs the trials at once, and returns the outcome of each part of each.</summary>
+    public async Task<Dictionary<string, Outcome>[]> RunAsync(IReadOnlyList<(Trial Trial, ClientProgram By)> trials)
+    {
+        try
+        {
+            var trio = await HealthyTrioAsync();
+            using var round = new Round(scene, trio, trials);
+            return await round.RunAsync();
+        }
+        catch (Exception e) when (e is not Xunit.Sdk.SkipException)
+        {
+            throw new ClusterStoryException(e, $"{scene}, on {server.Name}\n{_trio?.Deployment.Logs(lines: 15)}");
+        }
+    }
+
+    /// <summary>The names of the gRPC methods that the server counts, which are all that it has.</summary>
+    public async Task<IEnumerable<string>> MethodsAsync() => System.Text.RegularExpressions.Regex
+        .Matches(await (await HealthyTrioAsync()).MetricsAsync(), "\ngrpc_server_started_total.*grpc_method=\"(\\w+)\"")
+        .Select(match => match.Groups[1].Value);
+
+    public ValueTask DisposeAsync() => _trio?.DisposeAsync() ?? default;
+
+    private async Task<Trio> HealthyTrioAsync()
+    {
+        if (_trio is not null && scene.State.End is not null)
+        {
+            await _trio.SettleAsync();
+            return _trio;
+        }
+
+        await DisposeAsync();
+        _trio = new Trio(scene.State, scene.HasUsers ? Mistake.Usual : Mistake.Open, isIdle: true);
+        Array.ForEach(_trio.All, Configure);
+        await scene.State.Form(_trio);
+        await _trio.BeginAsync();
+        var account = new Order(Order.Close).Shared.Account;
+        await _trio.Healthy.Auth.AddUserAsync(account, password: null);
+        await _trio.Healthy.Auth.AddRoleAsync(account);
+        return _trio;
+    }
+
+    private void Configure(Member member)
+    {
+        member.Release = (server.Name, server.Program);
+        member.Etcd = scene.IsEtcd ? Tool.OfEtcd35("etcd") : null;
+    }
+}

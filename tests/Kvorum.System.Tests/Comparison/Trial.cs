@@ -1,0 +1,62 @@
+namespace Kvorum.SystemTests.Comparison;
+
+internal enum ClientKind
+{
+    Go,
+    GoWithOneAttempt,
+    GoRequiringLeader,
+    Library,
+    Python,
+}
+
+/// <summary>The endpoints of a client. Each begins with the bad member.</summary>
+internal enum Route
+{
+    OneEndpoint,
+    ThreeEndpoints,
+    Balancer,
+}
+
+/// <summary>What a client has done before the fault.</summary>
+internal enum ClientPast
+{
+    New,
+
+    /// <summary>It has made a write.</summary>
+    Connected,
+
+    /// <summary>It holds a lock, and watches an idle and a busy key.</summary>
+    Holding,
+}
+
+internal enum ResultSize
+{
+    Small,
+    Large,
+    LargeOnThinLink,
+}
+
+/// <summary>The link to the first endpoint holds one direction back, from the call's start.</summary>
+internal sealed record Pause(int Seconds, bool OfResponses);
+
+/// <summary>One call by a client of its own.</summary>
+/// <param name="DeadlineSeconds">0 for none.</param>
+/// <param name="IsLate">Whether it starts when the cluster's state has settled, instead of when it has begun.</param>
+internal sealed record Trial(ClientKind Client, Route Route, string Call, int DeadlineSeconds, bool IsLate)
+{
+    public ClientPast Past { get; init; }
+
+    public ResultSize Size { get; init; }
+
+    public Pause? Pause { get; init; }
+
+    public bool IsGo => Client is not (ClientKind.Library or ClientKind.Python);
+
+    public string[] Parts =>
+        Past is ClientPast.Holding ? [Report.Call, Report.IdleWatch, Report.BusyWatch, Report.Lock] : [Report.Call];
+
+    public override string ToString() =>
+        $"{Past} {Client}, {Route}, {Call}, {Size}, "
+        + $"{(DeadlineSeconds == 0 ? "no deadline" : $"deadline {DeadlineSeconds} s")}{(IsLate ? ", late" : "")}"
+        + (Pause is null ? "" : $", {(Pause.OfResponses ? "responses" : "requests")} pause {Pause.Seconds} s");
+}
