@@ -113,6 +113,58 @@ public sealed class BypassTests : IDisposable
         Assert.Equal(revision, (await change.WaitAsync(Wait.Usual)).Revision);
     }
 
+    [Fact]
+    public async Task A_watch_whose_revision_is_compacted_waits_for_its_silent_node()
+    {
+        var watcher = _client.Watch(KeyRange.Of(_key));
+        Task<KeyChanges> change = null!; // The next statement sets it.
+        await OnFirstAsync(() =>
+        {
+            change = watcher.FirstAsync().AsTask();
+            return Wait.UntilAsync("the watch", Wait.Usual, () => watcher.IsConnected);
+        });
+        _first.Freeze();
+        await _nodes.Client.PutAsync($"{_key}/other", "1");
+        await _nodes.Client.CompactAsync(await _nodes.Client.PutAsync($"{_key}/other", "2"));
+
+        await _client.GetAsync(_key).WaitAsync(Wait.Usual);
+        var revision = await _client.PutAsync(_key, "after").WaitAsync(Wait.Usual);
+        _first.Thaw();
+
+        Assert.Equal(revision, (await change.WaitAsync(Wait.Usual)).Revision);
+    }
+
+    [Fact]
+    public async Task The_result_of_a_copy_counts_although_the_original_has_failed_before()
+    {
+        _first.Freeze();
+        var options = new KvorumClientOptions { Endpoints = [_first.Url, _second.Url] };
+        using var silent = new Endpoint(_first.Url, address: null, options);
+        using var other = new Endpoint(_second.Url, address: null, options);
+        TaskCompletionSource<Attempt<string>>[] attempts = [new(), new()];
+        var copied = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var call = new BypassingAttempt<string>([silent, other], first: 0, AskAsync, TimeProvider.System)
+            .RunAsync(default);
+        await copied.Task.WaitAsync(Wait.Usual);
+
+        // On a thread of the pool, the call sees the failure before SetResult returns.
+        await Task.Run(() => attempts[0].SetResult(Attempt<string>.Failed(hadNoEffect: false, "too large to return")));
+        attempts[1].SetResult(Attempt<string>.Done("large"));
+
+        var (endpoint, attempt) = await call.WaitAsync(Wait.Usual);
+        Assert.Equal((1, "large"), (endpoint, attempt.Response));
+
+        Task<Attempt<string>> AskAsync(int index, CancellationToken cancel)
+        {
+            if (index == 1)
+            {
+                copied.TrySetResult();
+            }
+
+            return attempts[index].Task;
+        }
+    }
+
     [Theory]
     [InlineData("read")]
     [InlineData("lease")]

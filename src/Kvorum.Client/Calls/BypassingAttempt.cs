@@ -18,6 +18,9 @@ internal sealed class BypassingAttempt<T>(
     /// <summary>Whether a copy was sent whose outcome is unknown.</summary>
     public bool MayBeApplied { get; private set; }
 
+    /// <summary>Whether the first endpoint was found silent, and has sent nothing since.</summary>
+    public bool IsStillSilent => _wasSilent && _liveness.IsSilentSince(_signs);
+
     /// <returns>The result, and the endpoint that it came from.</returns>
     public async Task<(int Endpoint, Attempt<T> Attempt)> RunAsync(CancellationToken cancel)
     {
@@ -32,14 +35,8 @@ internal sealed class BypassingAttempt<T>(
 
         try
         {
-            var result = await BypassAsync(original.MayBeAbandoned(), end.Token).ConfigureAwait(false)
+            return await BypassAsync(original.MayBeAbandoned(), end.Token).ConfigureAwait(false)
                 ?? (first, await original.ConfigureAwait(false));
-            if (_wasSilent && _liveness.IsSilentSince(_signs))
-            {
-                _liveness.Abandon();
-            }
-
-            return result;
         }
         finally
         {
@@ -57,8 +54,8 @@ internal sealed class BypassingAttempt<T>(
             var copy = ask(index, cancel).MayBeAbandoned();
             await Task.WhenAny(original, copy).ConfigureAwait(false);
 
-            // After a refusal of the original, wait for the copy, which may be the cause: "lease not found".
-            if (!copy.IsCompleted && !IsRefusal(await original.ConfigureAwait(false)))
+            // If the original has failed, the copy may be the cause: "lease not found", "too large to return".
+            if (!copy.IsCompleted && IsSuccess(await original.ConfigureAwait(false)))
             {
                 MayBeApplied = true;
                 return null;
@@ -67,7 +64,7 @@ internal sealed class BypassingAttempt<T>(
             var attempt = await copy.ConfigureAwait(false);
             if (attempt.Outcome is AttemptOutcome.Answered)
             {
-                return IsRefusal(attempt) ? null : (index, attempt);
+                return IsSuccess(attempt) ? (index, attempt) : null;
             }
 
             MayBeApplied |= attempt.Outcome is AttemptOutcome.Unknown;
@@ -102,8 +99,8 @@ internal sealed class BypassingAttempt<T>(
         return null;
     }
 
-    private static bool IsRefusal(Attempt<T> attempt) => attempt.Outcome is AttemptOutcome.Answered
-        && (attempt.Code is not GrpcStatusCode.Ok || attempt.Problem.Length > 0);
+    private static bool IsSuccess(Attempt<T> attempt) =>
+        attempt is { Outcome: AttemptOutcome.Answered, Code: GrpcStatusCode.Ok, Problem.Length: 0 };
 
     private int Next(int index) => (index + 1) % endpoints.Length;
 

@@ -45,6 +45,6 @@ internal sealed class Liveness(Func<HealthProbe, Task<bool>> check)
         }
     }
 
-    /// <summary>Makes the endpoint's present watches resume on another one.</summary>
+    /// <summary>Makes the endpoint's present watches resume on another one, if they can.</summary>
     public void Abandon() => _ = Interlocked.Exchange(ref _abandoned, new()).CancelAsync().MayBeAbandoned();
 }

@@ -166,7 +166,7 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         {
             var step = await NextAsync(call).ConfigureAwait(false);
             var (responder, attempt) = await AttemptAsync(call, step, (index, end) =>
-                call.Endpoints[index].SendAsync(request, Login.Basic, step.Limit, end)).ConfigureAwait(false);
+                call.Endpoints[index].SendAsync(request, Login.Basic, LimitOf(call, step), end)).ConfigureAwait(false);
             var endpoint = call.Endpoints[responder];
             if (attempt is { Outcome: AttemptOutcome.Answered, Response: { } response })
             {
@@ -374,6 +374,12 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
             var silent = call.Endpoints[step.Endpoint];
             var level = silent.Outage.Failed(needsQuorum: false);
             Logger.AttemptFailed(level, silent.Name, call.Name, "no response, while another endpoint responded");
+            Pool.Prefer(result.Endpoint);
+        }
+
+        if (attempt.IsStillSilent)
+        {
+            call.Endpoints[step.Endpoint].Liveness.Abandon();
         }
 
         return result;

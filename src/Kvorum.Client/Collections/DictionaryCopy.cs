@@ -297,6 +297,7 @@ internal sealed class DictionaryCopy<TValue>
         {
             FromRevision = _snapshot.Revision + 1,
             TellsProgress = true,
+            SurvivesCompaction = true,
             Replaced = _snapshot.Replaced,
             OnData = () =>
             {

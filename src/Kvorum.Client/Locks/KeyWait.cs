@@ -13,7 +13,8 @@ internal static class KeyWait
     {
         try
         {
-            await foreach (var reported in client.Watch(range, options).WithCancellation(cancel).ConfigureAwait(false))
+            var watch = client.Watch(range, options with { SurvivesCompaction = true });
+            await foreach (var reported in watch.WithCancellation(cancel).ConfigureAwait(false))
             {
                 if (matches(reported))
                 {

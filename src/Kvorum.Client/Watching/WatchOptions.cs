@@ -37,6 +37,12 @@ public sealed record WatchOptions
     internal bool IsIdleConsumer { get; init; }
 
     /// <summary>
+    /// Whether the caller reads the keys again after a "compacted" error. The watch then leaves a silent node even if
+    /// no other node has its revision.
+    /// </summary>
+    internal bool SurvivesCompaction { get; init; }
+
+    /// <summary>
     /// Called each time a part of a large response message arrives, to show that the stream is making progress.
     /// </summary>
     internal Action? OnData { get; init; }

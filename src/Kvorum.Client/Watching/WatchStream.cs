@@ -13,6 +13,7 @@ internal sealed class WatchStream : IDisposable
     private readonly MessageBody _requests = new();
     private readonly CancellationToken _cancel;
     private readonly CancellationTokenSource _end;
+    private CancellationToken _abandoned;
     private HttpResponseMessage? _response;
     private MessageReader<V3.WatchResponse>? _reader;
     private V3.WatchResponse? _first;
@@ -25,10 +26,14 @@ internal sealed class WatchStream : IDisposable
         _onData = endpoint.OnLargeData + options.OnData;
         _metadata = options.IsIdleConsumer ? (KvorumMetadata.IdleConsumer, "true") : null;
         _cancel = cancel;
-        _end = CancellationTokenSource.CreateLinkedTokenSource(cancel, endpoint.Liveness.Abandoned);
+        _end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        _abandoned = endpoint.Liveness.Abandoned;
     }
 
     public bool IsOpen => _reader is not null;
+
+    /// <summary>Whether the watch has left the node, because a call has found it silent.</summary>
+    public bool IsAbandoned { get; private set; }
 
     /// <summary>
     /// The response headers that help to detect a restored or replaced cluster; empty until the stream is open.
@@ -44,6 +49,7 @@ internal sealed class WatchStream : IDisposable
         {
             MessageReader<V3.WatchResponse> reader;
             await using (late.Token.Register(_end.Cancel).ConfigureAwait(false))
+            await using (_abandoned.Register(_end.Cancel).ConfigureAwait(false))
             {
                 // On timeout, cancel the request instead of just no longer waiting for it. Otherwise its response would
                 // never be disposed, and the watch would keep running on the node.
@@ -65,9 +71,12 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
+    /// <param name="canResume">
+    /// Says whether another node could go on with the watch. Its token fires when this node has sent something.
+    /// </param>
     /// <exception cref="GrpcException">The stream has ended.</exception>
-    /// <exception cref="TimeoutException">A call has found the node silent.</exception>
-    public async ValueTask<V3.WatchResponse> ReadAsync()
+    /// <exception cref="TimeoutException">A call has found the node silent, and the watch can resume.</exception>
+    public async ValueTask<V3.WatchResponse> ReadAsync(Func<CancellationToken, Task<bool>> canResume)
     {
         if (_first is { } first)
         {
@@ -75,13 +84,25 @@ internal sealed class WatchStream : IDisposable
             return first;
         }
 
-        try
+        var next = ReadAsync(_reader!, _end.Token).AsTask(); // Callers read only an open stream.
+        while (true)
         {
-            return await ReadAsync(_reader!, _end.Token).ConfigureAwait(false); // Callers read only an open stream.
-        }
-        catch (OperationCanceledException) when (!_cancel.IsCancellationRequested)
-        {
-            throw new TimeoutException("the node does not respond");
+            await ((Task)next).WaitAsync(_abandoned).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (next.IsCompleted)
+            {
+                return await next.ConfigureAwait(false);
+            }
+
+            _abandoned = _endpoint.Liveness.Abandoned;
+            using var needless = new CancellationTokenSource();
+            var check = canResume(needless.Token).MayBeAbandoned();
+            await Task.WhenAny(next.MayBeAbandoned(), check).ConfigureAwait(false);
+            await needless.CancelAsync().ConfigureAwait(false);
+            IsAbandoned = !next.IsCompleted && check is { IsCompletedSuccessfully: true, Result: true };
+            if (IsAbandoned)
+            {
+                throw new TimeoutException("the node does not respond");
+            }
         }
     }
 

@@ -23,6 +23,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     private readonly WatchOptions _options;
     private readonly TimeSpan _establishTimeout;
     private readonly List<V3.Event> _parts = [];
+    private readonly Func<CancellationToken, Task<bool>> _canResume;
     private long _revision;
     private CancellationToken _replaced;
     private ObservedRevision _opened;
@@ -41,6 +42,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         _range = range;
         _options = options;
         _establishTimeout = establishTimeout;
+        _canResume = CanResumeAsync;
         _revision = (options.FromRevision ?? 0) - 1;
         _replaced = options.Replaced ?? caller.History.Now.Replaced;
     }
@@ -87,6 +89,10 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
                     yield return batch;
                 }
             }
+
+            // After a silence, go on with the node that has responded instead.
+            var preferred = _invoker.Pool.Preferred;
+            index = stream.IsAbandoned && preferred != index ? preferred - 1 : index;
         }
     }
 
@@ -151,7 +157,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 
             while (true)
             {
-                var response = await stream.ReadAsync().ConfigureAwait(false);
+                var response = await stream.ReadAsync(_canResume).ConfigureAwait(false);
                 var cluster = response.Header?.ClusterId ?? 0;
                 var revision = response.Header?.Revision ?? 0;
                 if (!response.Created)
@@ -251,16 +257,51 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// </summary>
     private async Task ReadLinearizablyAsync(CancellationToken cancel)
     {
-        var key = Messages.ToPb(_range.From);
-        var read = new V3.RangeRequest { Key = key.IsEmpty ? ByteString.CopyFrom(0) : key, CountOnly = true };
         try
         {
-            await _invoker.ReadAsync(EtcdMethods.Range, read, _establishTimeout, cancel).ConfigureAwait(false);
+            await _invoker.ReadAsync(EtcdMethods.Range, CountOfFirstKey(), _establishTimeout, cancel)
+                .ConfigureAwait(false);
         }
         catch (KvorumClientException e)
         {
             throw new IOException(e.Message, e);
         }
+    }
+
+    /// <summary>
+    /// Whether the cluster still has the history that the watch needs to resume. The revision of an idle watch may be
+    /// long compacted, and then only its present stream can go on, once its node responds again.
+    /// </summary>
+    private async Task<bool> CanResumeAsync(CancellationToken cancel)
+    {
+        var read = CountOfFirstKey();
+        read.Serializable = true;
+        read.Revision = Math.Max(Revision, 1);
+        while (!_options.SurvivesCompaction)
+        {
+            try
+            {
+                await _invoker.ReadAsync(EtcdMethods.Range, read, _establishTimeout, cancel).ConfigureAwait(false);
+                break;
+            }
+            catch (KvorumUnavailableException)
+            {
+                await Task.Delay(RoundPause, _invoker.Time, cancel).ConfigureAwait(false);
+            }
+            catch (KvorumClientException e)
+            {
+                // A node that lags refuses the revision as a future one, but can serve the watch.
+                return e is not KvorumCompactedException;
+            }
+        }
+
+        return true;
+    }
+
+    private V3.RangeRequest CountOfFirstKey()
+    {
+        var key = Messages.ToPb(_range.From);
+        return new V3.RangeRequest { Key = key.IsEmpty ? ByteString.CopyFrom(0) : key, CountOnly = true };
     }
 
     /// <summary>
@@ -271,7 +312,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     private async Task<long?> FindCompactionAsync(WatchStream stream, CancellationToken cancel)
     {
         await stream.RequestProgressAsync().ConfigureAwait(false);
-        var next = stream.ReadAsync().AsTask().MayBeAbandoned();
+        var next = stream.ReadAsync(_canResume).AsTask().MayBeAbandoned();
         await ((Task)next.WaitAsync(_establishTimeout, _invoker.Time, cancel))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return next is { IsCompletedSuccessfully: true, Result.CompactRevision: > 0 and var oldest } ? oldest : null;
