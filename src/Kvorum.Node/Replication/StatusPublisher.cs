@@ -36,9 +36,12 @@ internal sealed class StatusPublisher
         _detector = detector;
         _memory = memory;
         _current = Empty();
+        Join = new JoinProgress(options.HeartbeatTicks, detector.LimitTicks);
     }
 
     public NodeStatus Current => Volatile.Read(ref _current);
+
+    public JoinProgress Join { get; }
 
     /// <summary>The value to publish in the next update. It is set on the replica's thread.</summary>
     public TimeSpan? OldestRevisionAge { private get; set; }
@@ -65,7 +68,6 @@ internal sealed class StatusPublisher
             Role = (NodeRole)raft.Role,
             Term = raft.Term.Value,
             Leader = raft.Leader?.Value,
-            HasHadLeader = Current.HasHadLeader || raft.Leader is not null,
             CommitIndex = raft.CommitIndex.Value,
             AppliedIndex = state.Index.Value,
             LastLogIndex = raft.LastEntry.Index.Value,
@@ -104,7 +106,7 @@ internal sealed class StatusPublisher
             ClusterVersion = _recovery.Machine.ClusterVersion,
             RequiredVersion = _fence.Own.Required,
         };
-        Publish(_detector.Describe(status));
+        Publish(Join.Describe(_detector.Describe(status)));
     }
 
     /// <summary>

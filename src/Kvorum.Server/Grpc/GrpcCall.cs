@@ -66,6 +66,9 @@ internal sealed class GrpcCall : ClientRequest
     /// <summary>The timeout that the client sent; null if it set none.</summary>
     public TimeSpan? ClientTimeout => _timeout;
 
+    /// <summary>The time until the client's deadline; null if it set none.</summary>
+    public TimeSpan? ClientTimeLeft => _timeout - Elapsed;
+
     /// <summary>Null for callers that are never sent on: those of the JSON gateway or in this process.</summary>
     public (Referral Rules, GrpcMethod Method)? Referral { get; init; }
 
@@ -83,10 +86,13 @@ internal sealed class GrpcCall : ClientRequest
     /// </summary>
     private bool IsRetryProbe => Metadata(KvorumMetadata.Session) == "0" && Metadata(KvorumMetadata.Sequence) == "0";
 
-    /// <summary>Sends the client on if its request needs a leader, and this node is detached.</summary>
+    /// <summary>Sends the client on if its request needs a leader, and this node is detached or joining.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
     public Task ReferIfDetachedAsync(bool needsLeader) =>
         needsLeader && Referral is var (rules, method) ? rules.CheckLeaderAsync(method, this) : Task.CompletedTask;
+
+    public override Task WaitForJoinAsync() =>
+        Referral is var (rules, method) ? rules.WaitForJoinAsync(method, this) : Task.CompletedTask;
 
     /// <summary>Ends a long-running call with an error. The first reason wins. Callable from any thread.</summary>
     public void End(GrpcException reason)

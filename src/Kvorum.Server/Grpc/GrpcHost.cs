@@ -83,6 +83,7 @@ internal sealed class GrpcHost
         catch (Exception e) when (ClientAbort.Caused(e, http))
         {
             code = GrpcStatusCode.Canceled; // The client has disconnected, so no status is sent.
+            call?.Referral?.Rules.OnAbandoned(method, call);
         }
         catch (Exception failure)
         {
@@ -96,6 +97,11 @@ internal sealed class GrpcHost
 
             call?.CountIfRefused(code, failure);
             await PaceAsync(method, call, failure).ConfigureAwait(false);
+            if (code is GrpcStatusCode.Unavailable && call?.Referral is var (rules, _))
+            {
+                await rules.OnUnavailableAsync(call, failure, http.RequestAborted).ConfigureAwait(false);
+            }
+
             Fail(http, code, detail, failure, method, call);
         }
         finally

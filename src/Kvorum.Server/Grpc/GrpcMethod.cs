@@ -24,6 +24,10 @@ internal abstract class GrpcMethod(string service, string name)
 
     public bool IsWatch => Service == "etcdserverpb.Watch";
 
+    /// <summary>Whether operators need it to examine a node that cannot serve, or to save its data.</summary>
+    public bool IsForOperators { get; } = (service[(service.LastIndexOf('.') + 1)..], name)
+        is ("Health" or "ServerReflection", _) or ("Maintenance", not "Alarm") or (_, "MemberList");
+
     /// <summary>Whether the method streams its responses.</summary>
     public abstract bool IsStreaming { get; }
 
@@ -80,6 +84,9 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
 
     public override string Kind => "unary";
 
+    /// <summary>A transaction or a login may need no leader, so its handler decides.</summary>
+    private bool NeedsLeader => !IsForOperators && Name is not ("Txn" or "Authenticate");
+
     public override async Task RunAsync(HttpContext http, GrpcCall call, MessagePipe pipe)
     {
         var request = await pipe.ReadOnlyAsync(parser).ConfigureAwait(false);
@@ -88,6 +95,7 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
             call.Memory.KeepBody();
         }
 
+        await (NeedsLeader ? call.WaitForJoinAsync() : Task.CompletedTask).ConfigureAwait(false);
         var response = await handle(request, call).ConfigureAwait(false);
         await pipe.SendOnlyAsync(response, call).ConfigureAwait(false);
     }

@@ -1,16 +1,11 @@
-using System.Runtime.CompilerServices;
-
 namespace Kvorum.Server.Grpc;
 
 /// <summary>
-/// Sends gRPC clients on to another member while this node has a <see cref="Detachment"/>. A call is refused before it
-/// has any effect, with a status after which its client tries the next endpoint. Thread-safe.
+/// Sends gRPC clients on to another member while this node has a <see cref="Detachment"/>, or is joining. A call is
+/// refused before it has any effect, with a status after which its client tries the next endpoint. Thread-safe.
 /// </summary>
 internal sealed class Referral(ServerContext context)
 {
-    /// <summary>How many watch streams of one connection are sent on before the node accepts one.</summary>
-    public const int WatchesInARowMax = 10;
-
     /// <summary>etcd's Go client gives up a unary call after this many attempts (client/v3/options.go).</summary>
     private const int GoAttemptsMax = 100;
 
@@ -23,23 +18,39 @@ internal sealed class Referral(ServerContext context)
     /// <summary>The wait of all other calls, which only keeps clients from retrying in a tight loop.</summary>
     private static readonly TimeSpan ShortWait = TimeSpan.FromMilliseconds(100);
 
-    private readonly ConditionalWeakTable<OpenConnection, ReferredWatches> _watches = [];
+    /// <summary>
+    /// How long a call stays open after the GOAWAY that it has caused. Kestrel closes the connection with its last
+    /// call, and etcd's Go client retries no write that meets a closed connection. So the client must know by then.
+    /// </summary>
+    private static readonly TimeSpan GoAwayTime = TimeSpan.FromMilliseconds(250);
+
+    private readonly ReferredConnections _connections = new(context.Gate.DetachedAfter, context.Time);
 
     private RequestGate Gate => context.Gate;
+
+    private bool CannotServe => Gate.IsOverdue || Gate.Detachment is not Detachment.None;
 
     /// <summary>
     /// Returns how long one attempt of etcd's Go client waits for a leader. The cluster may only be starting, so the
     /// client's attempts together must last until its deadline, and at least for the request timeout.
     /// </summary>
-    public static TimeSpan WaitOf(TimeSpan? deadline, bool isRead, ServerOptions options)
+    /// <param name="isRepeatable">Whether the client would also repeat the call after a timeout in the node.</param>
+    public static TimeSpan WaitOf(TimeSpan? deadline, bool isRepeatable, ServerOptions options)
     {
-        var left = deadline ?? (isRead ? TimeSpan.MaxValue : TimeSpan.Zero);
+        var left = deadline ?? (isRepeatable ? TimeSpan.MaxValue : TimeSpan.Zero);
         var longest = left > UsualDeadlineTimeoutsMax * options.ElectionTimeout
             ? options.RequestTimeout
             : options.ElectionTimeout;
         var shortest = deadline is null ? options.RequestTimeout / GoAttemptsMax : TimeSpan.Zero;
         return new(Math.Max(shortest.Ticks, Math.Min(left.Ticks / DeadlineShares, longest.Ticks)));
     }
+
+    /// <summary>
+    /// Returns how much of its deadline a call keeps when it waits for the node to join. It is little, because the node
+    /// will probably serve the call, and some clients make only one attempt. It is not less than a short wait, because
+    /// a retry has only that rest as its deadline, and may reach this node again.
+    /// </summary>
+    public static TimeSpan ReserveOf(TimeSpan deadline) => deadline / 10 > ShortWait ? deadline / 10 : ShortWait;
 
     /// <summary>Checks a new call, before its caller is authorized and its request is read.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
@@ -51,7 +62,47 @@ internal sealed class Referral(ServerContext context)
     /// <summary>Checks a call again, once its request has shown that it needs a leader.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
     public Task CheckLeaderAsync(GrpcMethod method, GrpcCall call) =>
-        Gate.Detachment is not Detachment.None && Retries(call) ? WaitOrReferAsync(method, call) : Task.CompletedTask;
+        Gate.Detachment is not Detachment.None && Retries(call)
+            ? WaitForLeaderAndJoinAsync(method, call)
+            : WaitForJoinAsync(method, call);
+
+    /// <summary>
+    /// Holds a unary call of etcd's Go client until the node has joined. In the node it could only time out, and that
+    /// client retries no such write. Streams pass, so a node that replays its log keeps its watches and renewals.
+    /// </summary>
+    /// <exception cref="ReferredException">The client must use another member.</exception>
+    public Task WaitForJoinAsync(GrpcMethod method, GrpcCall call)
+    {
+        if (!Gate.IsJoining || Gate.Detachment is not Detachment.None || method.IsStreaming || !call.IsGoClient
+            || call is { RequiresLeader: true, HasLeader: false })
+        {
+            return Task.CompletedTask;
+        }
+
+        var spare = call.ClientTimeout is { } deadline ? call.ClientTimeLeft - ReserveOf(deadline) : null;
+        return WaitOrReferAsync(call, spare < Gate.Timeout ? spare.Value : Gate.Timeout, () => Gate.IsJoining);
+    }
+
+    /// <summary>Asks the client for a new connection, if the call has failed because the node cannot serve.</summary>
+    public Task OnUnavailableAsync(GrpcCall call, Exception failure, CancellationToken aborted)
+    {
+        if (!(failure is ReferredException || CannotServe) || !_connections.TryClose(call.Memory.Connection))
+        {
+            return Task.CompletedTask;
+        }
+
+        var wait = Math.Clamp((call.ClientTimeLeft / 2 ?? GoAwayTime).Ticks, 0, GoAwayTime.Ticks);
+        return Task.WhenAny(Task.Delay(new TimeSpan(wait), context.Time, aborted));
+    }
+
+    /// <summary>Likewise for a client that is never sent on, and whose deadline passes before the node's.</summary>
+    public void OnAbandoned(GrpcMethod method, GrpcCall call)
+    {
+        if (CannotServe && !method.IsStreaming && !call.IsGoClient && !call.IsKvorumClient)
+        {
+            _connections.TryClose(call.Memory.Connection);
+        }
+    }
 
     /// <summary>
     /// Turns a denial beside a rival cluster into a referral, because the credentials may be valid in that cluster.
@@ -65,6 +116,11 @@ internal sealed class Referral(ServerContext context)
     /// <summary>Whether the client is known to retry, and has not asked to fail if there is no leader.</summary>
     private static bool Retries(GrpcCall call) => call.IsKvorumClient || (call.IsGoClient && !call.RequiresLeader);
 
+    /// <summary>The calls that need a leader, and that etcd's Go client repeats (client/v3/retry.go).</summary>
+    private static bool IsRepeatable(GrpcMethod method) => method.Name is "Range" or "LeaseGrant" or "LeaseRevoke"
+        or "LeaseTimeToLive" or "LeaseLeases" or "MemberList" or "Alarm" or "UserGet" or "UserList" or "RoleGet"
+        or "RoleList";
+
     private bool IsReferred(GrpcMethod method, GrpcCall call, Detachment detachment)
     {
         var servesLocalReads = Gate is { IsBlank: false, IsOutdated: false, IsAuthKnown: true };
@@ -73,62 +129,46 @@ internal sealed class Referral(ServerContext context)
         var servesLogins = Gate.LoggedAuth is { IsEnabled: true }
             ? detachment is not Detachment.Paused
             : detachment is Detachment.NoLeaderSinceStart && Gate.IsAuthKnown;
-        return (method.Service[(method.Service.LastIndexOf('.') + 1)..], method.Name) switch
+        return method.Name switch
         {
-            // Operators need these to examine the node, and to save its data.
-            ("Health" or "ServerReflection", _) or ("Maintenance", not "Alarm") or (_, "MemberList") => false,
-            (_, "Authenticate") when servesLogins => false,
+            _ when method.IsForOperators => false,
+            "Authenticate" when servesLogins => false,
             _ when detachment is not Detachment.NoLeaderSinceStart => true,
-            (_, "Range" or "RangeStream" or "Txn") when servesLocalReads => false,
-            (_, "Watch") when call.IsGoClient && (servesLocalReads || call.RequiresLeader) => CountWatch(call),
+            "Range" or "RangeStream" or "Txn" when servesLocalReads => false,
+            "Watch" when call.IsGoClient && (servesLocalReads || call.RequiresLeader) =>
+                _connections.CountWatch(call.Memory.Connection),
             _ => Retries(call),
         };
     }
 
-    /// <summary>
-    /// Decides on a watch that this node can serve from its history, or must end with "no leader". Another member
-    /// would serve it better, but a client that keeps coming back has none.
-    /// </summary>
-    /// <returns>Whether to send the watch on.</returns>
-    private bool CountWatch(GrpcCall call)
+    private async Task WaitForLeaderAndJoinAsync(GrpcMethod method, GrpcCall call)
     {
-        if (call.Memory.Connection is not { } connection)
-        {
-            return false;
-        }
-
-        var watches = _watches.GetValue(connection, _ => new());
-        lock (watches)
-        {
-            var isRecent = context.Time.GetElapsedTime(watches.LastAt) < Gate.DetachedAfter;
-            watches.Count = isRecent ? (watches.Count + 1) % (WatchesInARowMax + 1) : 1;
-            watches.LastAt = context.Time.GetTimestamp();
-            return watches.Count > 0;
-        }
+        await WaitOrReferAsync(method, call).ConfigureAwait(false);
+        await WaitForJoinAsync(method, call).ConfigureAwait(false);
     }
 
-    private async Task WaitOrReferAsync(GrpcMethod method, GrpcCall call)
+    private Task WaitOrReferAsync(GrpcMethod method, GrpcCall call)
     {
         var wait = call.IsGoClient && !method.IsStreaming && !Gate.IsSuspended
-            ? WaitOf(call.ClientTimeout, isRead: method.Name is "Range", context.Options)
+            ? WaitOf(call.ClientTimeout, IsRepeatable(method), context.Options)
             : ShortWait;
+        return WaitOrReferAsync(call, wait, () => Gate.Detachment is not Detachment.None);
+    }
+
+    private async Task WaitOrReferAsync(GrpcCall call, TimeSpan wait, Func<bool> mustWait)
+    {
         var start = context.Time.GetTimestamp();
-        while (Gate.Detachment is not Detachment.None and var detachment)
+        while (mustWait())
         {
             var left = wait - context.Time.GetElapsedTime(start);
             if (left < TimeSpan.FromMilliseconds(1))
             {
-                throw new ReferredException(detachment);
+                throw new ReferredException(Gate.Detachment);
             }
 
-            await Task.Delay(left < ShortWait ? left : ShortWait, context.Time, call.Cancel).ConfigureAwait(false);
+            var pause = Task.Delay(left < ShortWait ? left : ShortWait, context.Time, call.Cancel);
+            await (Gate.Joined is { IsCompleted: false } joined ? Task.WhenAny(pause, joined).Unwrap() : pause)
+                .ConfigureAwait(false);
         }
-    }
-
-    private sealed class ReferredWatches
-    {
-        public int Count { get; set; }
-
-        public long LastAt { get; set; }
     }
 }

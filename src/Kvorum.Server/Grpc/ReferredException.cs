@@ -3,6 +3,7 @@ using Kvorum.Node;
 namespace Kvorum.Server.Grpc;
 
 /// <summary>Sends a call on to another member; see <see cref="Referral"/>.</summary>
+/// <param name="detachment">None for a node that is still joining.</param>
 internal sealed class ReferredException(Detachment detachment)
     : KvorumException($"This node {CauseOf(detachment)}. Nothing was changed; retry on another member.")
 {
@@ -12,6 +13,7 @@ internal sealed class ReferredException(Detachment detachment)
     {
         Detachment.Paused => "is paused, because its data may not be its cluster's",
         Detachment.BesideRival => "has no leader, and another cluster runs at its members' addresses",
+        Detachment.None => "has not caught up with a leader since it started",
         _ => "has had no leader since it started",
     };
 }

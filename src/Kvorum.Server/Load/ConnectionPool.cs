@@ -118,6 +118,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         var connection = new OpenConnection(context, buffers, bytes, budget.Tenants.Anonymous, this)
         {
             Number = Interlocked.Increment(ref _lastNumber),
+            OpenedAt = budget.Time.GetTimestamp(),
             Source = ClientSource.Of((context.RemoteEndPoint as IPEndPoint)?.Address),
         };
         OpenConnection? closed;

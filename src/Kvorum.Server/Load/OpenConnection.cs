@@ -25,6 +25,9 @@ internal sealed class OpenConnection(
     /// <summary>The connection's sequence number. Connections that were opened later have higher numbers.</summary>
     public long Number { get; init; }
 
+    /// <summary>The timestamp at which the connection was accepted.</summary>
+    public long OpenedAt { get; init; }
+
     /// <summary>A hash of the client's address.</summary>
     public uint Source { get; init; }
 

@@ -49,6 +49,9 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
     public TimeSpan Remaining => _timing.Remaining;
 
+    /// <inheritdoc cref="RequestTiming.Elapsed"/>
+    public TimeSpan Elapsed => _timing.Elapsed;
+
     /// <inheritdoc cref="RequestTiming.Duration"/>
     public TimeSpan Duration => _timing.Duration;
 
@@ -66,6 +69,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     private IKvorum Node => _gate.RunningNode;
 
     public static ClientRequest Of(HttpContext http) => http.Features.GetRequiredFeature<ClientRequest>();
+
+    public virtual Task WaitForJoinAsync() => Task.CompletedTask;
 
     public virtual void Dispose()
     {

@@ -6,8 +6,8 @@ internal enum Detachment
     None,
 
     /// <summary>
-    /// The node has had no leader since it started, several election timeouts ago. It may be the cluster's only
-    /// survivor, so it still serves what needs no leader.
+    /// The node has had no leader for several election timeouts, and has not caught up with one since it started. It
+    /// may be the cluster's only survivor, so it still serves what needs no leader.
     /// </summary>
     NoLeaderSinceStart,
 

@@ -9,4 +9,10 @@ internal interface IRequestDeadline
     TimeSpan Remaining { get; }
 
     CancellationToken Cancel { get; }
+
+    /// <summary>
+    /// Call it before waiting for the leader. While the node is joining, it can send the client on to another member
+    /// before the deadline has passed.
+    /// </summary>
+    Task WaitForJoinAsync();
 }

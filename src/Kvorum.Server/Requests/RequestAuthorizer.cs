@@ -291,6 +291,7 @@ internal sealed class RequestAuthorizer : IDisposable
     /// </summary>
     public async Task CatchUpAuthAsync()
     {
+        await _deadline.WaitForJoinAsync().ConfigureAwait(false);
         try
         {
             await _gate.CatchUpAsync(Consistency.Linearizable, _deadline).ConfigureAwait(false);

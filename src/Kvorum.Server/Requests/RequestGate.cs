@@ -18,6 +18,7 @@ internal sealed class RequestGate
     private readonly bool _requiresAuth;
     private volatile IKvorum _node;
     private volatile NodeMetrics _metrics;
+    private volatile Task? _joined;
     private volatile string? _closedBecause;
     private volatile bool _isSuspended;
     private volatile bool _hasRival;
@@ -36,6 +37,7 @@ internal sealed class RequestGate
         TimeProvider time)
     {
         _node = node;
+        _joined = LocalNode?.WaitForAsync(status => status.HasJoined);
         _metrics = metrics;
         Audit = audit;
         Timeout = options.RequestTimeout;
@@ -136,18 +138,29 @@ internal sealed class RequestGate
 
     public bool IsSuspended => _isSuspended;
 
-    /// <summary>How long after its start a node that has had no leader begins to send clients on.</summary>
+    /// <summary>How long after its start a node that has not joined its cluster begins to send clients on.</summary>
     public TimeSpan DetachedAfter { get; }
 
     /// <summary>
-    /// Why clients should use another member. A node that has lost its leader is not detached, because it cannot tell
-    /// whether the others have one.
+    /// Why clients should use another member. A node that has joined and then lost its leader is not detached, because
+    /// it cannot tell whether the others have one.
     /// </summary>
     public Detachment Detachment => _isSuspended ? Detachment.Paused
-        : Status is not { HasHadLeader: false, Leader: null } ? Detachment.None
+        : Status is not { HasJoined: false, HasRecentLeader: false, Leader: null } ? Detachment.None
         : _hasRival ? Detachment.BesideRival
-        : Budget.Time.GetElapsedTime(Volatile.Read(ref _startedAt)) < DetachedAfter ? Detachment.None
-        : Detachment.NoLeaderSinceStart;
+        : IsOverdue ? Detachment.NoLeaderSinceStart
+        : Detachment.None;
+
+    /// <summary>Whether a write would wait for the node to join. A node that refuses writes does not wait.</summary>
+    public bool IsJoining =>
+        Status is { HasJoined: false, Impairment: Impairment.None } && !_isSuspended && _closedBecause is null;
+
+    /// <summary>Whether the node has not joined its cluster within <see cref="DetachedAfter"/> of its start.</summary>
+    public bool IsOverdue =>
+        !Status.HasJoined && Budget.Time.GetElapsedTime(Volatile.Read(ref _startedAt)) >= DetachedAfter;
+
+    /// <summary>Completes when the node has joined; null if the node is a substitute.</summary>
+    public Task? Joined => _joined;
 
     public IKvorum RunningNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason)
         : _isSuspended ? throw new NoLeaderException()
@@ -174,6 +187,7 @@ internal sealed class RequestGate
         _metrics = metrics;
         _authBeforeRestart = auth;
         Volatile.Write(ref _startedAt, Budget.Time.GetTimestamp());
+        _joined = restarted.WaitForAsync(status => status.HasJoined);
         _node = restarted;
         _closedBecause = null;
     }

@@ -45,7 +45,7 @@ internal struct RequestTiming
     /// The time since the request was admitted. If the request has no deadline, this uses
     /// <c>Environment.TickCount64</c>, which is much cheaper to read but only accurate to a few milliseconds.
     /// </summary>
-    private readonly TimeSpan Elapsed => _timeout is null
+    public readonly TimeSpan Elapsed => _timeout is null
         ? TimeSpan.FromMilliseconds(Environment.TickCount64 - _startedAt)
         : _gate.Budget.Time.GetElapsedTime(_startedAt);
 

@@ -31,24 +31,27 @@ public sealed class ReferralTests
         var left = TimeSpan.FromSeconds(seconds);
         for (var attempt = 0; attempt < 100; attempt++)
         {
-            left -= Referral.WaitOf(left, isRead: true, options);
+            left -= Referral.WaitOf(left, isRepeatable: true, options);
         }
 
         Assert.InRange(left.TotalSeconds, 0, seconds / 10.0);
-        Assert.Equal(options.RequestTimeout, Referral.WaitOf(deadline: null, isRead: true, options));
-        Assert.Equal(options.RequestTimeout, 100 * Referral.WaitOf(deadline: null, isRead: false, options));
+        Assert.Equal(options.RequestTimeout, Referral.WaitOf(deadline: null, isRepeatable: true, options));
+        Assert.Equal(options.RequestTimeout, 100 * Referral.WaitOf(deadline: null, isRepeatable: false, options));
     }
 
     [Theory]
-    [InlineData(false, 4, false)]
-    [InlineData(true, 3_600, false)]
-    [InlineData(false, 5, true)]
-    public void Neither_a_start_nor_a_lost_quorum_detaches_a_node(bool hadLeader, int seconds, bool isDetached)
+    [InlineData(false, false, 4, false)]
+    [InlineData(true, false, 3_600, false)]
+    [InlineData(false, true, 3_600, false)]
+    [InlineData(false, false, 5, true)]
+    public void Neither_a_start_nor_an_election_nor_a_lost_quorum_detaches_a_node(
+        bool hasJoined, bool hasRecentLeader, int seconds, bool isDetached)
     {
         var time = new TestClock();
-        var node = new FakeKvorum { Status = FakeKvorum.Leading with { Leader = null, HasHadLeader = hadLeader } };
+        var status = FakeKvorum.Leading with { Leader = null, HasJoined = hasJoined };
+        var node = new FakeKvorum { Status = status with { HasRecentLeader = hasRecentLeader } };
         using var context = FakeKvorum.Context(node, time: time);
-        context.Gate.SetRival(exists: hadLeader);
+        context.Gate.SetRival(exists: hasJoined);
         time.Advance(TimeSpan.FromSeconds(seconds));
 
         Assert.Equal(isDetached, context.Gate.Detachment is not Detachment.None);
@@ -82,7 +85,9 @@ public sealed class ReferralTests
 
         Assert.Equal(Retry, await EtcdClient.FailureOfAsync(client.PutAsync(Put, Go)));
         Assert.Equal(Retry, await EtcdClient.FailureOfAsync(client.TxnAsync(new() { Success = { PutStep } }, Go)));
-        for (var i = 0; i < Referral.WatchesInARowMax; i++)
+
+        // The first watch closes its connection, and the count begins again on the next one.
+        for (var i = 0; i < 1 + ReferredConnections.WatchesInARowMax; i++)
         {
             using var referred = await client.WatchAsync(Go);
             await EndsResumablyAsync(referred);
