@@ -56,7 +56,8 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
         + (releases.Contains("0.4") ? $"attempt 1 of 1\nletter order True order\ntokens again {run} False\n" : "")
         + (releases.Contains("0.4") ? $"set {run == 1} 1\n" : "")
         + (releases.Contains("0.5") ? $"disposal True 1\noffers {run}\n" : "")
-        + (releases.Contains("0.6") ? "worker sweep 1\nleft protected\n" : "");
+        + (releases.Contains("0.6") ? "worker sweep 1\nleft protected\n" : "")
+        + (releases.Contains("0.7") ? "options dust 1\nhistory again\nfor test 3 False\n" : "");
 
     private void ReplaceLibraries(string output)
     {
