@@ -30,6 +30,29 @@ public sealed class NameServerTests
     }
 
     [Fact]
+    public async Task Commands_get_past_a_silent_first_address()
+    {
+        Tool.Require("nft", "Debian package nftables");
+        using var folder = new TemporaryDirectory();
+        using var sandbox = Sandbox.Start(NamespaceTests.Settings(folder));
+
+        var (code, output) = await sandbox.RunAsync("""
+            set -ex
+            printf '::1 twice\n127.0.0.1 twice\n' > /run/hosts
+            mount --bind /run/hosts /etc/hosts
+            nft 'table ip6 silent { chain input { type filter hook input priority 0; tcp dport 2379 drop; }; }'
+            $KVORUM_PROGRAM serve --data-dir $KVORUM_LAB_DIR/a &> /run/log &
+            timeout 60 sh -c 'until $KVORUM_PROGRAM put colour red --endpoints 127.0.0.1:2379; do sleep 0.2; done'
+            test "$($KVORUM_PROGRAM get colour --endpoints twice:2379 --timeout 30s)" = red
+            $KVORUM_PROGRAM lock job --endpoints twice:2379 --timeout 30s -- true
+            for host in twice 0.0.0.0; do
+              $KVORUM_PROGRAM get colour --endpoints https://$host:2379 2>&1 | grep 'does not use TLS'
+            done
+            """);
+        Assert.True(code == 0, output);
+    }
+
+    [Fact]
     public async Task The_gateway_of_a_sandbox_stays_reachable_when_its_bridge_gains_a_port()
     {
         using var sandbox = Sandbox.Start(new Dictionary<string, string>());

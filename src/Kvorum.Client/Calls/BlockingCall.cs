@@ -70,43 +70,12 @@ internal static class BlockingCall
     private static Socket Connect(Endpoint endpoint, TimeSpan limit)
     {
         var addresses = endpoint.Target is { } one ? [one] : Dns.GetHostAddresses(endpoint.Url.IdnHost);
-        foreach (var address in addresses)
-        {
-            var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true, Blocking = false };
-            if (TryConnect(socket, new IPEndPoint(address, endpoint.Url.Port), limit / addresses.Length))
-            {
-                socket.Blocking = true;
-                var milliseconds = (int)limit.TotalMilliseconds;
-                socket.ReceiveTimeout = milliseconds;
-                socket.SendTimeout = milliseconds;
-                return socket;
-            }
-
-            socket.Dispose();
-        }
-
-        throw new IOException("no connection");
-    }
-
-    private static bool TryConnect(Socket socket, IPEndPoint target, TimeSpan limit)
-    {
-        try
-        {
-            socket.Connect(target);
-            return true;
-        }
-        catch (SocketException e)
-        {
-            if (e.SocketErrorCode is not (SocketError.WouldBlock or SocketError.InProgress))
-            {
-                return false;
-            }
-        }
-
-        List<Socket> writable = [socket];
-        Socket.Select(null, writable, new List<Socket> { socket }, limit);
-        return writable.Count > 0 && socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.Error) is 0
-            && socket.Connected;
+        var socket = AddressRace.TryConnect(addresses, endpoint.Url.Port, limit)
+            ?? throw new IOException("no connection");
+        var milliseconds = (int)limit.TotalMilliseconds;
+        socket.ReceiveTimeout = milliseconds;
+        socket.SendTimeout = milliseconds;
+        return socket;
     }
 
     private static SslClientAuthenticationOptions OptionsFor(Uri url, SslClientAuthenticationOptions? tls)

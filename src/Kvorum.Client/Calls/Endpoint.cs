@@ -461,28 +461,11 @@ internal sealed class Endpoint : IDisposable
 
     private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancel)
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            if (Target is null)
-            {
-                await socket.ConnectAsync(context.DnsEndPoint, cancel).ConfigureAwait(false);
-            }
-            else
-            {
-                await socket.ConnectAsync(Target, Url.Port, cancel).ConfigureAwait(false);
-            }
-
-            // Reading RemoteEndPoint throws if the connection was already reset. Trigger that here, because the HTTP
-            // handler reads the property too, but would not wrap the exception in an HttpRequestException.
-            _ = socket.RemoteEndPoint;
-            LimitUnsentBytes(socket);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
+        var connecting = Target is null
+            ? AddressRace.ConnectAsync(context.DnsEndPoint, cancel)
+            : AddressRace.ConnectAsync([Target], Url.Port, cancel);
+        var socket = await connecting.ConfigureAwait(false);
+        LimitUnsentBytes(socket);
+        return new NetworkStream(socket, ownsSocket: true);
     }
 }

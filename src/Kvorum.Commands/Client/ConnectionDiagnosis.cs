@@ -1,6 +1,8 @@
+using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using Kvorum.Client;
 using Kvorum.Server;
 
 namespace Kvorum.Commands.Client;
@@ -56,11 +58,16 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
 
     private static string WithScheme(Uri url, string scheme) => $"{scheme}://{url.Host}:{url.Port}";
 
+    private static async Task<NetworkStream> ConnectAsync(Uri url, CancellationToken cancel)
+    {
+        var name = new DnsEndPoint(EndpointUrl.LoopbackFor(url)?.ToString() ?? url.IdnHost, url.Port);
+        return new NetworkStream(await AddressRace.ConnectAsync(name, cancel).ConfigureAwait(false), ownsSocket: true);
+    }
+
     private static async Task<string?> ProbePlaintextAsync(Uri url, CancellationToken cancel)
     {
-        using var connection = new TcpClient();
-        await connection.ConnectAsync(url.IdnHost, url.Port, cancel).ConfigureAwait(false);
-        return await AskAsync(connection.GetStream(), cancel).ConfigureAwait(false) switch
+        using var connection = await ConnectAsync(url, cancel).ConfigureAwait(false);
+        return await AskAsync(connection, cancel).ConfigureAwait(false) switch
         {
             Reply.Peer => PeerPort(url),
             Reply.Http when url.Scheme == Uri.UriSchemeHttps =>
@@ -89,9 +96,8 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
 
     private async Task<(bool UsesTls, string? Cause)> ProbeTlsAsync(Uri url, CancellationToken cancel)
     {
-        using var connection = new TcpClient();
-        await connection.ConnectAsync(url.IdnHost, url.Port, cancel).ConfigureAwait(false);
-        using var stream = new SslStream(connection.GetStream());
+        using var connection = await ConnectAsync(url, cancel).ConfigureAwait(false);
+        using var stream = new SslStream(connection);
         var hasCertificate = false;
         var isTrusted = false;
         var isEstablished = false;

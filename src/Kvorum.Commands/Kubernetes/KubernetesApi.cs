@@ -37,6 +37,7 @@ internal sealed class KubernetesApi : IDisposable
         _http = new HttpClient(new SocketsHttpHandler
         {
             UseProxy = false,
+            ConnectCallback = AddressRace.OpenAsync,
             SslOptions = KvorumTls.FromFiles($"{Account}/ca.crt"),
         })
         {

@@ -26,6 +26,7 @@ internal sealed class RestTarget : AsyncTarget, IDisposable
             UseCookies = false,
             AllowAutoRedirect = false,
             SslOptions = tls,
+            ConnectCallback = AddressRace.OpenAsync,
             MaxConnectionsPerServer = settings.Connections ?? settings.Clients.Max(),
         };
         _http = new HttpClient(handler) { Timeout = settings.CallTimeout };

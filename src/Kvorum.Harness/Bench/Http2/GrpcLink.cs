@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Net;
 using System.Net.Sockets;
+using Kvorum.Client;
 
 namespace Kvorum.Harness.Bench.Http2;
 
@@ -43,7 +45,7 @@ internal abstract class GrpcLink : IDisposable
         {
             _socket.ReceiveTimeout = (int)SilenceMax.TotalMilliseconds;
             _socket.SendTimeout = (int)SilenceMax.TotalMilliseconds;
-            _socket.Connect(endpoint.IdnHost, endpoint.Port);
+            _socket.Connect(HostOf(endpoint), endpoint.Port);
             Http2Frame.WritePreface(_output);
             while (!_isReady)
             {
@@ -314,5 +316,16 @@ internal abstract class GrpcLink : IDisposable
         }
 
         return true;
+    }
+
+    /// <summary>
+    /// Chooses among a name's addresses with a separate connection. A socket that has raced stays non-blocking in the
+    /// kernel, and .NET's emulation of blocking would add to the measured latency.
+    /// </summary>
+    private static string HostOf(Uri endpoint)
+    {
+        var addresses = endpoint.HostNameType is UriHostNameType.Dns ? Dns.GetHostAddresses(endpoint.IdnHost) : [];
+        using var probe = addresses.Length > 1 ? AddressRace.TryConnect(addresses, endpoint.Port, SilenceMax) : null;
+        return (probe?.RemoteEndPoint as IPEndPoint)?.Address.ToString() ?? endpoint.IdnHost;
     }
 }
