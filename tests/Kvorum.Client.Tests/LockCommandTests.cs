@@ -42,6 +42,38 @@ public sealed class LockCommandTests(ClusterFixture nodes)
     }
 
     [Theory]
+    [InlineData("job", "$D/path", "path")]
+    [InlineData("job", "$D/missing:$D/text:$D/folder:../path", "path")]
+    [InlineData("job", "$D/path:", "path")]
+    [InlineData("job", ":$D/path", "current")]
+    [InlineData("job", ".:$D/path", "current")]
+    [InlineData("job", "$D/text", "current")]
+    [InlineData("./job", "$D/path", "current")]
+    [InlineData("data", "$D/path", "path")]
+    [InlineData("kvorum", "$D/path", "path")]
+    [InlineData("./kvorum", "$D/path", "current")]
+    [InlineData("sh", "$D/path", "sh")]
+    public async Task A_command_is_found_as_a_shell_finds_it_or_else_in_the_current_directory(
+        string command, string path, string expected)
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs a POSIX shell.");
+        using var folder = new TemporaryDirectory();
+        var script = $$"""
+            cd "$D" && mkdir -p current path text folder/job && touch text/job current/data && ln -s /bin/sh path/sh
+            for file in current/job current/kvorum path/job path/kvorum path/data; do
+              printf '#!/bin/sh\necho %s\n' "${file%/*}" > $file && chmod +x $file
+            done
+            cd current && PATH={{path}} exec "$0" lock "cli$D" --endpoints "$1" -- {{command}} -c 'echo $0'
+            """;
+        using var run = KvorumProcess.Start(
+            "/bin/sh", ["-c", script, KvorumProcess.Binary, nodes.Cluster.Nodes[0].ClientUrl],
+            new Dictionary<string, string> { ["D"] = folder.Path });
+
+        Assert.True(await run.WaitForExitAsync(Wait.Usual) == 0, run.Errors);
+        Assert.Equal(expected, run.Output);
+    }
+
+    [Theory]
     [InlineData("env", 0)]
     [InlineData("nohup", 1)]
     public async Task A_terminals_signals_leave_the_lock_and_the_command_alone(string launcher, int ignoredMask)

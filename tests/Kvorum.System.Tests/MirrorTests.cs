@@ -70,6 +70,28 @@ public sealed class MirrorTests : IDisposable
         await server.WaitForExitAsync(Wait.Usual);
     }
 
+    [Fact]
+    public async Task Files_that_only_have_the_names_of_its_programs_do_not_stop_a_mirror()
+    {
+        RequireRedis();
+        const string Script = """cd "$1" && touch setsid redis-server && shift && PATH="$PWD:$PATH" exec "$0" "$@" """;
+        var port = FreePorts.Block(10);
+        using var up = KvorumProcess.Start(
+            "sh",
+            [
+                "-c", Script, KvorumProcess.Binary, _directory.Path, "up", "--data-dir", "cluster", "--port", $"{port}",
+                "--output", "json", "--mirror-each", "--nodes", "1",
+            ],
+            new Dictionary<string, string> { ["KVORUM_WAL_SEGMENT_BYTES"] = "4MiB" });
+
+        var ports = await MirrorPortsAsync(up);
+        await GreetAsync(port, "hello");
+
+        await AllSayAsync(ports, "hello");
+        up.Signal(KvorumProcess.SigTerm);
+        Assert.Equal(0, await up.WaitForExitAsync(Wait.Usual));
+    }
+
     public void Dispose()
     {
         _http.Dispose();

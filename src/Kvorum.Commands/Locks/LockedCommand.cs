@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Kvorum.Client;
+using Kvorum.Commands.Client;
 
 namespace Kvorum.Commands.Locks;
 
@@ -68,7 +69,7 @@ internal static partial class LockedCommand
 
     private static Process Start(IReadOnlyList<string> command, HeldLock held)
     {
-        var start = new ProcessStartInfo(command[0], command.Skip(1)) { UseShellExecute = false };
+        var start = new ProcessStartInfo(ProgramPath.ToStart(command[0]), command.Skip(1)) { UseShellExecute = false };
         start.Environment["KVORUM_LOCK_KEY"] = held.Key.ToString();
         start.Environment["KVORUM_LOCK_TOKEN"] = held.Token.ToString(CultureInfo.InvariantCulture);
         try

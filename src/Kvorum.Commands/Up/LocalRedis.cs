@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using Kvorum.Commands.Client;
 using Kvorum.Server;
 
 namespace Kvorum.Commands.Up;
@@ -134,7 +135,11 @@ internal sealed class LocalRedis : IDisposable
         Directory.CreateDirectory(_directory);
 
         // Start Redis in a new Unix session, so that Ctrl-C reaches only 'up', which then stops Redis.
-        var start = new ProcessStartInfo("setsid") { RedirectStandardInput = true, WorkingDirectory = _directory };
+        var start = new ProcessStartInfo(ProgramPath.ToStart("setsid"))
+        {
+            RedirectStandardInput = true,
+            WorkingDirectory = _directory,
+        };
         foreach (var argument in (string[])["/bin/sh", "-c", Script, "sh", .. CommandIn(".")])
         {
             start.ArgumentList.Add(argument);
@@ -159,10 +164,7 @@ internal sealed class LocalRedis : IDisposable
             ExitCode.Failed,
             "kvorum up: --mirror-each starts Redis servers only on Linux. Pass '--mirror-each false', or start Redis "
             + "yourself and run each node with 'kvorum serve --mirror URL'.")
-        : (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
-            .Select(folder => Path.Combine(folder, Program))
-            .FirstOrDefault(File.Exists)
-        ?? throw new CommandFailedException(
+        : ProgramPath.Find(Program) ?? throw new CommandFailedException(
             ExitCode.Failed,
             "kvorum up: --mirror-each needs redis-server, which is not installed. On Debian and Ubuntu: apt install "
             + "redis-server. Its service on port 6379 is not needed: systemctl disable --now redis-server. To run "
