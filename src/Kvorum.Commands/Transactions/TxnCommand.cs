@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
+using System.Text.Unicode;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Keys;
@@ -41,22 +42,30 @@ internal static class TxnCommand
     /// </summary>
     public static TxnPlan Read(byte[] input)
     {
-        string text;
-        try
-        {
-            text = SavedText.Decode(input);
-        }
-        catch (FormatException e)
-        {
-            throw Wrong($@"{e.Message}; save it as UTF-8, and write other bytes as ""\xff"".");
-        }
-
-        var plan = text.TrimStart() is ['{' or '/', ..]
-            ? TxnJson.Read(Encoding.UTF8.GetBytes(text))
-            : TxnText.Read(text);
+        // Parse JSON in place if possible, because decoding and encoding it again takes four times its memory.
+        var plan = input.AsSpan().TrimStart(" \t\r\n"u8) is [(byte)'{', not 0, ..] && Utf8.IsValid(input)
+            ? TxnJson.Read(input)
+            : Decode(input);
         return plan.Then.Count + plan.Else.Count > 0
             ? plan
             : throw Wrong("expected at least one operation after the conditions and a blank line, found none.");
+
+        static TxnPlan Decode(byte[] input)
+        {
+            string text;
+            try
+            {
+                text = SavedText.Decode(input);
+            }
+            catch (FormatException e)
+            {
+                throw Wrong($@"{e.Message}; save it as UTF-8, and write other bytes as ""\xff"".");
+            }
+
+            return text.AsSpan().TrimStart() is ['{' or '/', ..]
+                ? TxnJson.Read(Encoding.UTF8.GetBytes(text))
+                : TxnText.Read(text);
+        }
 
         static UsageException Wrong(string problem) => new($"stdin: {problem}") { Problem = problem };
     }

@@ -56,13 +56,14 @@ internal static class SavedText
             throw new FormatException("expected text in UTF-8, found UTF-16 without a byte order mark");
         }
 
-        var text = new char[utf8.Length];
-        _ = Utf8.ToUtf16(utf8, text, out var read, out var written, replaceInvalidSequences: false);
-        return read == utf8.Length
-            ? new string(text, 0, written)
-            : throw new FormatException(
-                $"expected text in UTF-8, found the byte 0x{utf8[read]:x2} in line "
-                + $"{utf8[..read].Count((byte)'\n') + 1}");
+        if (Utf8.IsValid(utf8))
+        {
+            return Encoding.UTF8.GetString(utf8);
+        }
+
+        _ = Utf8.ToUtf16(utf8, new char[utf8.Length], out var read, out _, replaceInvalidSequences: false);
+        throw new FormatException(
+            $"expected text in UTF-8, found the byte 0x{utf8[read]:x2} in line {utf8[..read].Count((byte)'\n') + 1}");
     }
 
     /// <summary>Reads a file or a pipe to its end.</summary>

@@ -114,4 +114,39 @@ public sealed class TxnCommandTests(CommandFixture kvorum)
         var wrong = Assert.Throws<UsageException>(() => TxnJson.Read(Encoding.UTF8.GetBytes(json)));
         Assert.Contains($"line {line}, column {column}: expected {expected}", wrong.Message, StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("\n", "put some/longer/key/123456 'a value of a realistic length'\n", "")]
+    [InlineData("{\"then\": [", "{\"put\": {\"key\": \"some/key/123456\", \"value\": \"value 123456\"}},\n", "]}")]
+    public async Task Half_a_million_operations_are_refused_in_a_small_heap(string head, string item, string tail)
+    {
+        using var txn = KvorumProcess.Start(
+            KvorumProcess.Binary, ["txn", "--endpoints", "127.0.0.1:1"],
+            new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = $"{192 << 20:x}" });
+
+        await txn.FeedAsync(Encoding.UTF8.GetBytes(head + string.Concat(Enumerable.Repeat(item, 500_000)) + tail));
+
+        Assert.Equal(2, await txn.WaitForExitAsync(Wait.Usual));
+        Assert.Contains("expected at most 65535", txn.Errors, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("\n", "put k v\n", "")]
+    [InlineData("\nget k\n\n", "del k\n", "")]
+    [InlineData("", "mod(k) = 0\n", "\nget k")]
+    [InlineData("{\"then\": [\n", "{\"put\": {\"key\": \"k\", \"value\": \"v\"}},\n", "]}")]
+    public void Reading_stops_at_the_first_item_that_no_node_accepts(string head, string item, string tail)
+    {
+        const int ItemsMax = 65_535;
+        var plan = Read(ItemsMax);
+        Assert.Contains(ItemsMax, (int[])[plan.If.Count, plan.Then.Count, plan.Else.Count]);
+
+        var refusal = Assert.Throws<UsageException>(() => Read(ItemsMax + 9));
+        Assert.Contains(
+            $"line {head.AsSpan().Count('\n') + ItemsMax + 1}, column 1: expected at most 65535", refusal.Message,
+            StringComparison.Ordinal);
+
+        TxnPlan Read(int count) =>
+            TxnCommand.Read(Encoding.UTF8.GetBytes(head + string.Concat(Enumerable.Repeat(item, count)) + tail));
+    }
 }
