@@ -132,8 +132,8 @@ public sealed partial class KvorumClient
             }
             catch (Exception e) when (e is IOException or HttpRequestException or GrpcException)
             {
-                var reason = e is HttpRequestException http ? Endpoint.ReasonOf(http) : e.Message;
-                problems.Add($"{endpoint.Name}: {reason}.");
+                var reason = e is HttpRequestException http ? endpoint.Describe(http) : e.Message;
+                problems.Add($"{endpoint.Name}: {reason.TrimEnd('.')}.");
                 causes |= Endpoint.CausesOf(e);
                 if (done > 0)
                 {

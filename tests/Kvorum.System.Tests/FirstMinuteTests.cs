@@ -95,6 +95,10 @@ public sealed class FirstMinuteTests : IDisposable
                 RunAsync($"\"$KVORUM\" status --endpoints {flags} --timeout 25s"));
             Assert.All(runs, run => Assert.True(run.Code == 4 && run.Text.Contains(cause), $"{cause}: {run}"));
         }
+
+        var (_, refusal) = await RunAsync($"\"$KVORUM\" snapshot save a.db --endpoints https://{secure} {trust}");
+        Assert.Contains("may require a client certificate (--cert", refusal, StringComparison.Ordinal);
+        Assert.DoesNotMatch(@"disposed|\.\.", refusal);
     }
 
     [Fact]

@@ -223,16 +223,8 @@ internal sealed class Endpoint : IDisposable
         _etcdHttp.Dispose();
     }
 
-    /// <summary>Describes the root cause of a failed HTTP request.</summary>
-    public static string ReasonOf(HttpRequestException e) => e.GetBaseException() switch
-    {
-        AuthenticationException tls when tls.Message.Contains("frame", StringComparison.Ordinal) =>
-            "the response is not TLS. If the node has no certificate, connect with http://",
-
-        // The HTTP handler disposes the stream when the server closes it, even if it is about to write to it.
-        ObjectDisposedException => "the connection was closed before a response arrived.",
-        var cause => SocketText.Of(cause),
-    };
+    /// <summary>Describes a failed HTTP request, with a hint if a client certificate may be missing.</summary>
+    public string Describe(HttpRequestException e) => ReasonOf(e) + (WasSent(e) ? _certificateHint : "");
 
     public static FailureCauses CausesOf(Exception e) => e.GetBaseException() switch
     {
@@ -364,9 +356,9 @@ internal sealed class Endpoint : IDisposable
                 _isEtcd = true;
             }
 
-            var hint = WasSent(e) ? _certificateHint : "";
+            var reason = Describe(e);
             _cause = _diagnose is { } diagnose ? await diagnose(Url, e, either.Token).ConfigureAwait(false) : null;
-            return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), _cause ?? ReasonOf(e) + hint, CausesOf(e));
+            return Attempt<TResponse>.Failed(hadNoEffect: !WasSent(e), _cause ?? reason, CausesOf(e));
         }
         catch (Exception e) when (e is IOException or GrpcException)
         {
@@ -389,6 +381,17 @@ internal sealed class Endpoint : IDisposable
             Liveness.AddUploads(isUpload ? -1 : 0);
         }
     }
+
+    /// <summary>Describes the root cause of a failed HTTP request.</summary>
+    private static string ReasonOf(HttpRequestException e) => e.GetBaseException() switch
+    {
+        AuthenticationException tls when tls.Message.Contains("frame", StringComparison.Ordinal) =>
+            "the response is not TLS. If the node has no certificate, connect with http://",
+
+        // The HTTP handler disposes the stream when the server closes it, even if it is about to write to it.
+        ObjectDisposedException => "the connection was closed before a response arrived.",
+        var cause => SocketText.Of(cause),
+    };
 
     private static bool WasSent(HttpRequestException e) => e.HttpRequestError is not (
         HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
