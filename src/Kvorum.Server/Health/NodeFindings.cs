@@ -79,18 +79,15 @@ internal static class NodeFindings
     }
 
     /// <summary>Finds nodes with different state hashes at the same log index, which lag cannot explain.</summary>
-    private static IEnumerable<Finding> States(Checkup checkup) => checkup.Responding
-        .Where(node => node.Now.StateHash.Length > 0 && node.Now.State != "Stopped")
-        .GroupBy(node => node.Now.StateHashIndex)
-        .Where(group => group.Select(node => node.Now.StateHash).Distinct().Count() > 1)
-        .Select(group => new Finding(
-            Severity.Broken, "state-differs",
-            $"{string.Join(", ", group.Select(node => node.Name))} do not have the same state at log index "
-                + $"{group.Key}.",
-            ReplicaFindings.Advice)
-        {
-            Nodes = [.. group.Select(node => node.Name)],
-        });
+    private static IEnumerable<Finding> States(Checkup checkup)
+    {
+        var nodes = checkup.Responding.Select(node => node.Now)
+            .Where(node => node.StateHash.Length > 0 && node.State != "Stopped")
+            .OrderByDescending(node => node.CommitIndex).ToArray(); // The first has the newest list of voters.
+        return nodes.GroupBy(node => node.StateHashIndex).Any(at => at.DistinctBy(node => node.StateHash).Count() > 1)
+            ? ReplicaFindings.Of(nodes[0], nodes[1..]).Select(finding => finding with { Severity = Severity.Broken })
+            : [];
+    }
 
     private static Finding About(NodeCheckup node, Severity severity, string code, string what, string toDo) =>
         new(severity, code, what, toDo) { Nodes = [node.Name] };

@@ -84,6 +84,21 @@ public sealed class DiagnosisTests
         Assert.Contains("its directory is new", voteless.What, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("other same same", "n1", "n1 does not have the same state as n2, n3 at log index 50000.")]
+    [InlineData("same same other", "n3", "n3 does not have the same state as n1, n2 at log index 50000.")]
+    [InlineData("a b c", "n1 n2 n3", "n1, n2, n3 do not have the same state at log index 50000.")]
+    public void A_member_that_differs_from_a_majority_is_named(string hashes, string nodes, string what)
+    {
+        var voters = new Dictionary<string, string> { ["n1"] = "voter", ["n2"] = "voter", ["n3"] = "voter" };
+        var reports = hashes.Split(' ')
+            .Select((hash, i) => Ward.Node(i + 1) with { StateHash = hash, MemberKinds = voters });
+
+        var finding = Assert.Single(Diagnosis.Of(Ward.Checkup([.. reports])));
+
+        Assert.Equal((Severity.Broken, $"state-differs {nodes}", what), (finding.Severity, finding.Key, finding.What));
+    }
+
     [Fact]
     public void A_mirror_that_stands_still_falls_behind_or_is_written_by_others_is_told()
     {
