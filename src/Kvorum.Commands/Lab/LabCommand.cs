@@ -148,9 +148,8 @@ internal static class LabCommand
     private static Command Do(string action, string description, string done, bool isFault = false)
     {
         var nodes = new Argument<string>("NODE") { Description = "One or more nodes, such as n1,n2." };
-        return isFault
-            ? Fault(action, description, [nodes], DoAsync)
-            : Other(action, description, [nodes], (parsed, lab, cancel) => DoAsync(parsed, lab, null, cancel));
+        var targets = action is "pause" or "resume" or "kill" or "restart" ? nodes : null;
+        return Command(action, description, [nodes], isFault, DoAsync, targets);
 
         async Task<List<(string, byte[])>> DoAsync(
             ParseResult parsed, LabCalls lab, TimeSpan? duration, CancellationToken cancel)
@@ -209,7 +208,8 @@ internal static class LabCommand
         string description,
         Argument?[] arguments,
         bool isFault,
-        Func<ParseResult, LabCalls, TimeSpan?, CancellationToken, Task<List<(string, byte[])>>> run)
+        Func<ParseResult, LabCalls, TimeSpan?, CancellationToken, Task<List<(string, byte[])>>> run,
+        Argument<string>? targets = null)
     {
         var common = new LabOptions();
         var command = new Command(name, description);
@@ -223,8 +223,9 @@ internal static class LabCommand
         {
             var duration = isFault ? common.Lasts(parsed) : null;
             using var client = common.Connect(parsed);
-            LabOutput.Did(
-                common.Format(parsed), await run(parsed, new LabCalls(client), duration, cancel).ConfigureAwait(false));
+            var results = await run(parsed, new LabCalls(client), duration, cancel).ConfigureAwait(false);
+            var names = targets is null ? [] : NamesOf(parsed.GetRequiredValue(targets));
+            LabOutput.Did(common.Format(parsed), results, names);
             return ExitCode.Done;
         });
         return command;

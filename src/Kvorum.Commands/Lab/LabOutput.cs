@@ -12,14 +12,15 @@ internal static class LabOutput
 {
     /// <summary>Prints a command's results, as a line for each or as one JSON document.</summary>
     /// <param name="results">The message and the response body of each action.</param>
-    public static void Did(string format, IReadOnlyList<(string Text, byte[] Answer)> results)
+    /// <param name="targets">The nodes whose processes the command acts on, which may well be unreachable.</param>
+    public static void Did(string format, IReadOnlyList<(string Text, byte[] Answer)> results, string[] targets)
     {
         if (format == OutputFormat.Table)
         {
             foreach (var (text, response) in results)
             {
                 Console.WriteLine(text);
-                SayWhoMissedIt(response);
+                SayWhoMissedIt(response, targets);
             }
 
             return;
@@ -44,11 +45,15 @@ internal static class LabOutput
         }));
     }
 
-    /// <summary>Describes a new fault, such as "n1-7 cuts n1 → n2 for 30 s."</summary>
+    /// <summary>
+    /// Describes a new fault, such as "n1-7 is the id of the fault that cuts n1 → n2 for 30 s." The id comes first,
+    /// where scripts read it.
+    /// </summary>
     public static string Begun(byte[] response)
     {
         var fault = NodeResponse.Read<LabFault>(response);
-        return $"{fault.Id} {fault.Text}{(fault.Until is { } until ? $" for {Seconds(until - fault.Started)}" : "")}.";
+        var duration = fault.Until is { } until ? $" for {Seconds(until - fault.Started)}" : "";
+        return $"{fault.Id} is the id of the fault that {fault.Text}{duration}.";
     }
 
     public static void Status(string format, byte[] response, IReadOnlyList<NodeReport> reports)
@@ -163,12 +168,12 @@ internal static class LabOutput
     private static string Seconds(TimeSpan time) =>
         string.Create(CultureInfo.InvariantCulture, $"{Math.Max(0, time.TotalSeconds):0.#} s");
 
-    private static void SayWhoMissedIt(byte[] response)
+    private static void SayWhoMissedIt(byte[] response, string[] targets)
     {
-        var missed = string.Join(", ", NodeResponse.Read<LabDelivery>(response).Missed ?? []);
+        var missed = string.Join(", ", NodeResponse.Read<LabDelivery>(response).Missed?.Except(targets) ?? []);
         if (missed.Length > 0)
         {
-            Console.Error.WriteLine($"{missed} will learn of the active faults once reachable.");
+            Console.Error.WriteLine($"{missed} will learn of this change once reachable.");
         }
     }
 }

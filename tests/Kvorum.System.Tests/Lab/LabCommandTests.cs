@@ -65,6 +65,22 @@ public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabClust
     }
 
     [Fact]
+    public async Task A_faults_id_is_labelled_and_a_restart_mentions_no_fault()
+    {
+        var (_, output, _) = await cluster.TryAsync("isolate", "n5");
+        Assert.Matches(@"^n\d-\d+ is the id of the fault that isolates n5\.$", output);
+        await cluster.JsonAsync("end", output.Split(' ')[0]);
+        await cluster.JsonAsync("kill", "n5");
+        await Wait.UntilAsync("the end of n5", Wait.Usual, async () => !await cluster.IsUpAsync("n5"));
+
+        (_, output, var errors) = await cluster.TryAsync("restart", "n5");
+
+        await Wait.UntilAsync("n5 at work", Wait.Usual, () => cluster.IsUpAsync("n5"));
+        Assert.Equal("n5 was restarted.", output);
+        Assert.DoesNotMatch("n5|fault", errors);
+    }
+
+    [Fact]
     public async Task A_partition_is_told_lasts_and_is_healed()
     {
         var (code, output, errors) = await cluster.TryAsync("partition", "n1,n2", "n3,n4,n5", "--for", "1m");
