@@ -220,7 +220,7 @@ internal sealed class GrpcHost
         if (status.Leader is { } leader && leader != status.Node
             && _context.Members.ClientUrlOf(leader, http.Request) is { } url)
         {
-            http.Response.Headers[KvorumMetadata.Leader] = url;
+            http.Response.Headers[KvorumMetadata.Leader] = HeaderText.OfUrl(url);
         }
     }
 

@@ -102,7 +102,7 @@ internal sealed class Origins(ServerContext context)
     private Task AddCorsHeaders(HttpContext http)
     {
         var headers = http.Response.Headers;
-        headers.AccessControlAllowOrigin = http.Request.Headers.Origin;
+        headers.AccessControlAllowOrigin = HeaderText.Of(http.Request.Headers.Origin.ToString());
         headers.AccessControlAllowMethods = Methods;
         headers.AccessControlAllowHeaders = IsOfMember(http.Request) ? $"{RequestHeaders}, kvorum-lab" : RequestHeaders;
         headers.AccessControlExposeHeaders = "*";

@@ -106,7 +106,8 @@ internal sealed class ShortFormRoutes(ServerContext context)
 
             if (RedirectUrlFor(http.Request) is { } url)
             {
-                await RedirectAsync(http, key, string.Concat(url, target.PathAndQuery)).ConfigureAwait(false);
+                var location = HeaderText.Of(string.Concat(HeaderText.OfUrl(url), target.PathAndQuery));
+                await RedirectAsync(http, key, location).ConfigureAwait(false);
                 return;
             }
 
