@@ -125,7 +125,11 @@ internal sealed record ServeSettings
             : UpdateOwnEntry(Server.InitialCluster, advertisedPeers);
 
         var self = cluster.FirstOrDefault(member => member.Name == Name);
-        if (self is null)
+        if (ClashOf(advertisedPeers) is { } clash)
+        {
+            errors.Add(clash);
+        }
+        else if (self is null)
         {
             errors.Add(
                 $"--initial-cluster: expected a member named '{Name}' (the --name of this node), "
@@ -231,6 +235,23 @@ internal sealed record ServeSettings
         {
             errors.Add("--auto-join: cannot be combined with --join, --initial-cluster-state existing or --wal-dir");
         }
+    }
+
+    /// <summary>
+    /// Returns the error for a node with data whose name and peer URL belong to different entries of --initial-cluster;
+    /// otherwise null. <see cref="UpdateOwnEntry"/> would turn that into a duplicate that the given list lacks.
+    /// </summary>
+    private string? ClashOf(IReadOnlyList<Uri> own)
+    {
+        var named = Server.InitialCluster.FirstOrDefault(
+            member => member.Name.Equals(Name, StringComparison.OrdinalIgnoreCase));
+        var listed = Server.InitialCluster.FirstOrDefault(member => MemberUrl.IsSameAddress(member.PeerUrl, own[0]));
+        return named is null || listed is null || own.Any(url => MemberUrl.IsSameAddress(url, named.PeerUrl))
+            || !DataPathCheck.HoldsNode(DataDir ?? DefaultDataDir)
+            ? null
+            : "--name: expected a name and a peer URL of the same member of --initial-cluster, found the name of "
+                + $"'{named.Name}' and the URL of '{listed.Name}' ({UrlText(listed.PeerUrl)}). To run as "
+                + $"'{listed.Name}', use --name {listed.Name}. If one of the two was removed, delete it from the list";
     }
 
     /// <summary>

@@ -319,6 +319,26 @@ public sealed class ServeSettingsTests : IDisposable
         Assert.Equal(holdsNode, _warnings.Exists(text => text.Contains("holds a node", StringComparison.Ordinal)));
     }
 
+    [Theory]
+    [InlineData("n2", "initial-advertise-peer-urls", "http://127.0.0.1:3")]
+    [InlineData("N2", "initial-advertise-peer-urls", "http://127.0.0.1:3")]
+    [InlineData("n2", "initial-advertise-peer-urls", "https://127.0.0.1:3")]
+    [InlineData("n2", "listen-peer-urls", "http://127.0.0.1:3")]
+    public void A_restart_with_one_members_name_and_anothers_url_names_both(string name, string flag, string url)
+    {
+        File.WriteAllText(_directory.At("identity"), "");
+        var flags = Flags(
+            ("name", name), (flag, url), ("data-dir", _directory.Path),
+            ("initial-cluster", "n1=http://127.0.0.1:1,n2=http://127.0.0.1:2,n3=http://127.0.0.1:3"));
+
+        var refusal = Assert.Throws<UsageException>(() => Read(flags));
+
+        Assert.Contains(
+            "the name of 'n2' and the URL of 'n3' (http://127.0.0.1:3)", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal("n9", Read(new(flags) { ["name"] = "n9" }).Server.InitialCluster[2].Name);
+        Assert.Equal("n2", Read(new(flags) { ["name"] = "n2", [flag] = $"{url},http://127.0.0.1:2" }).Name);
+    }
+
     public void Dispose() => _directory.Dispose();
 
     private static Dictionary<string, string> Flags(params (string Name, string Text)[] given) =>
