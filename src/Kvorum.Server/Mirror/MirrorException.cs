@@ -31,7 +31,8 @@ internal sealed class MirrorException(MirrorState state, string message) : Excep
             "NOAUTH" => new(MirrorState.Refused, $"Redis requires a password, and the URL has none ({error})"),
             _ when Has("OOM ") => new(
                 MirrorState.Full,
-                $"Redis is out of memory ({error}). The mirror is paused; raise the server's maxmemory or delete keys"),
+                $"Redis is out of memory ({error}). The mirror is paused; raise the server's maxmemory, or delete "
+                    + "other programs' keys there. Before Redis 7.4, deleting keys from the store may free nothing"),
             _ when isClusterMode => new(
                 MirrorState.Refused,
                 $"Redis runs in cluster mode ({error}). The mirror needs database 0, a prefix with a hash tag such "

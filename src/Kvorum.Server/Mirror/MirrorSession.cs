@@ -316,8 +316,9 @@ internal sealed partial class MirrorSession
 
     /// <summary>Executes the pending Redis transaction.</summary>
     /// <param name="withMetadata">
-    /// Whether to write the mirror's metadata keys too. Pass false for a transaction that only deletes keys, because it
-    /// must succeed even if Redis is out of memory.
+    /// Whether to write the mirror's metadata keys too. Pass false for a transaction that only deletes keys, which
+    /// Redis accepts from version 7.4 even if it is out of memory. A plain DEL would suit earlier versions too, but
+    /// WATCH does not guard it, so it could delete the keys of a writer that has taken over.
     /// </param>
     /// <returns>The responses to the transaction's commands.</returns>
     /// <exception cref="MirrorException">Redis is full, denied a command, or has another writer.</exception>

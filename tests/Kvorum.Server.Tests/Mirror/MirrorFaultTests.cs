@@ -73,6 +73,7 @@ public sealed class MirrorFaultTests
 
         var full = await cluster.WaitForAsync(status => status.State is MirrorState.Full);
         Assert.Contains("raise the server's maxmemory", full.Problem, StringComparison.Ordinal);
+        Assert.Contains("Before Redis 7.4, deleting keys from the store", full.Problem, StringComparison.Ordinal);
         Assert.Equal("1", await redis.GetAsync("small"));
         Assert.NotNull(await redis.GetAsync("kvorum:mirror:revision")); // Still a whole picture, of an earlier moment.
 
