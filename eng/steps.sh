@@ -202,7 +202,7 @@ step_system() {
   run_campaigns Kvorum.System.Tests
 }
 
-step_comparison() { run_tests Kvorum.System.Tests --filter-class '*.ComparisonTests'; }
+step_comparison() { run_tests Kvorum.System.Tests --filter-class '*.ComparisonTests' --ignore-exit-code 8; }
 
 step_packages() {
   tune_jit

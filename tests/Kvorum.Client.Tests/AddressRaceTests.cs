@@ -11,8 +11,8 @@ public sealed class AddressRaceTests : IDisposable
     private static readonly IPAddress Refusing = IPAddress.Parse("127.0.0.3");
     private static readonly IPAddress Accepting = IPAddress.Parse("127.0.0.4");
 
-    /// <summary>The kernel fails a TCP connection to a multicast address at once, and sends nothing.</summary>
-    private static readonly IPAddress Unreachable = IPAddress.Parse("224.0.0.1");
+    /// <summary>The kernel fails a TCP connection to loopback's broadcast address at once.</summary>
+    private static readonly IPAddress Unreachable = IPAddress.Parse("127.255.255.255");
 
     private readonly Socket _silent = NewSocket();
     private readonly Socket _queued = NewSocket();

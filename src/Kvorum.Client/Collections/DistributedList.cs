@@ -106,7 +106,13 @@ public sealed class DistributedList<T>
                 yield return item;
             }
 
-            var options = new WatchOptions { FromRevision = revision + 1, SkipsDeletes = true, Replaced = replaced };
+            var options = new WatchOptions
+            {
+                FromRevision = revision + 1,
+                SkipsDeletes = true,
+                Replaced = replaced,
+                SurvivesCompaction = true,
+            };
             await using var changes = _client.Watch(_range, options).GetAsyncEnumerator(cancel);
             while (await NextAsync(changes).ConfigureAwait(false) is { } batch)
             {

@@ -90,7 +90,9 @@ internal sealed class WatchStream : IDisposable
             await ((Task)next).WaitAsync(_abandoned).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (next.IsCompleted)
             {
-                return await next.ConfigureAwait(false);
+                return next.IsCanceled && !_cancel.IsCancellationRequested
+                    ? throw new TimeoutException("the connection was closed")
+                    : await next.ConfigureAwait(false);
             }
 
             _abandoned = _endpoint.Liveness.Abandoned;

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Commands;
+using Kvorum.Commands.Client;
 using Kvorum.Commands.Up;
 using Kvorum.Simulator;
 
@@ -78,7 +79,7 @@ internal sealed class ProcessComparison(ulong seed, long seeds, int workers)
             count.ToString(CultureInfo.InvariantCulture), "--workers", workers.ToString(CultureInfo.InvariantCulture),
             "--hashes", "--no-shrink", "--failures-max", count.ToString(CultureInfo.InvariantCulture),
         ];
-        var start = new ProcessStartInfo(program[0], arguments) { RedirectStandardOutput = true };
+        var start = new ProcessStartInfo(ProgramPath.ToStart(program[0]), arguments) { RedirectStandardOutput = true };
         foreach (var (name, value) in settings)
         {
             start.Environment[name] = value;

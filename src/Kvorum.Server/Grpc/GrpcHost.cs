@@ -83,7 +83,6 @@ internal sealed class GrpcHost
         catch (Exception e) when (ClientAbort.Caused(e, http))
         {
             code = GrpcStatusCode.Canceled; // The client has disconnected, so no status is sent.
-            call?.Referral?.Rules.OnAbandoned(method, call);
         }
         catch (Exception failure)
         {
@@ -99,7 +98,7 @@ internal sealed class GrpcHost
             await PaceAsync(method, call, failure).ConfigureAwait(false);
             if (code is GrpcStatusCode.Unavailable && call?.Referral is var (rules, _))
             {
-                await rules.OnUnavailableAsync(call, failure, http.RequestAborted).ConfigureAwait(false);
+                await rules.CloseIfDueAsync(call).ConfigureAwait(false);
             }
 
             Fail(http, code, detail, failure, method, call);

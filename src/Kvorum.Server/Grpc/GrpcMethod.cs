@@ -95,7 +95,7 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
             call.Memory.KeepBody();
         }
 
-        await (NeedsLeader ? call.WaitForJoinAsync() : Task.CompletedTask).ConfigureAwait(false);
+        await call.ReferIfDetachedAsync(NeedsLeader).ConfigureAwait(false);
         var response = await handle(request, call).ConfigureAwait(false);
         await pipe.SendOnlyAsync(response, call).ConfigureAwait(false);
     }

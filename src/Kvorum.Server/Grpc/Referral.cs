@@ -19,10 +19,10 @@ internal sealed class Referral(ServerContext context)
     private static readonly TimeSpan ShortWait = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// How long a call stays open after the GOAWAY that it has caused. Kestrel closes the connection with its last
-    /// call, and etcd's Go client retries no write that meets a closed connection. So the client must know by then.
+    /// How long a call stays open at least after the GOAWAY that it has caused. Kestrel closes the connection with its
+    /// last call, and etcd's Go client retries no write after a reset. So the client should know by then.
     /// </summary>
-    private static readonly TimeSpan GoAwayTime = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan GoAwayTime = TimeSpan.FromMilliseconds(50);
 
     private readonly ReferredConnections _connections = new(context.Gate.DetachedAfter, context.Time);
 
@@ -62,9 +62,7 @@ internal sealed class Referral(ServerContext context)
     /// <summary>Checks a call again, once its request has shown that it needs a leader.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
     public Task CheckLeaderAsync(GrpcMethod method, GrpcCall call) =>
-        Gate.Detachment is not Detachment.None && Retries(call)
-            ? WaitForLeaderAndJoinAsync(method, call)
-            : WaitForJoinAsync(method, call);
+        CannotServe ? WaitForLeaderAndJoinAsync(method, call) : WaitForJoinAsync(method, call);
 
     /// <summary>
     /// Holds a unary call of etcd's Go client until the node has joined. In the node it could only time out, and that
@@ -73,8 +71,8 @@ internal sealed class Referral(ServerContext context)
     /// <exception cref="ReferredException">The client must use another member.</exception>
     public Task WaitForJoinAsync(GrpcMethod method, GrpcCall call)
     {
-        if (!Gate.IsJoining || Gate.Detachment is not Detachment.None || method.IsStreaming || !call.IsGoClient
-            || call is { RequiresLeader: true, HasLeader: false })
+        if (!Gate.IsJoining || Gate.Status.IsRefusing || Gate.Detachment is not Detachment.None || method.IsStreaming
+            || !call.IsGoClient || call is { RequiresLeader: true, HasLeader: false })
         {
             return Task.CompletedTask;
         }
@@ -83,26 +81,11 @@ internal sealed class Referral(ServerContext context)
         return WaitOrReferAsync(call, spare < Gate.Timeout ? spare.Value : Gate.Timeout, () => Gate.IsJoining);
     }
 
-    /// <summary>Asks the client for a new connection, if the call has failed because the node cannot serve.</summary>
-    public Task OnUnavailableAsync(GrpcCall call, Exception failure, CancellationToken aborted)
-    {
-        if (!(failure is ReferredException || CannotServe) || !_connections.TryClose(call.Memory.Connection))
-        {
-            return Task.CompletedTask;
-        }
-
-        var wait = Math.Clamp((call.ClientTimeLeft / 2 ?? GoAwayTime).Ticks, 0, GoAwayTime.Ticks);
-        return Task.WhenAny(Task.Delay(new TimeSpan(wait), context.Time, aborted));
-    }
-
-    /// <summary>Likewise for a client that is never sent on, and whose deadline passes before the node's.</summary>
-    public void OnAbandoned(GrpcMethod method, GrpcCall call)
-    {
-        if (CannotServe && !method.IsStreaming && !call.IsGoClient && !call.IsKvorumClient)
-        {
-            _connections.TryClose(call.Memory.Connection);
-        }
-    }
+    /// <summary>Asks the client for a new connection, if this node cannot serve and that is due.</summary>
+    public Task CloseIfDueAsync(GrpcCall call) =>
+        CannotServe && !(call.ClientTimeLeft < 2 * GoAwayTime) && _connections.TryClose(call.Memory.Connection)
+            ? Task.Delay(GoAwayTime, context.Time)
+            : Task.CompletedTask;
 
     /// <summary>
     /// Turns a denial beside a rival cluster into a referral, because the credentials may be valid in that cluster.
@@ -143,7 +126,8 @@ internal sealed class Referral(ServerContext context)
 
     private async Task WaitForLeaderAndJoinAsync(GrpcMethod method, GrpcCall call)
     {
-        await WaitOrReferAsync(method, call).ConfigureAwait(false);
+        // A client that is never sent on may give the call up before it fails here, so its connection closes now.
+        await (Retries(call) ? WaitOrReferAsync(method, call) : CloseIfDueAsync(call)).ConfigureAwait(false);
         await WaitForJoinAsync(method, call).ConfigureAwait(false);
     }
 
@@ -158,6 +142,7 @@ internal sealed class Referral(ServerContext context)
     private async Task WaitOrReferAsync(GrpcCall call, TimeSpan wait, Func<bool> mustWait)
     {
         var start = context.Time.GetTimestamp();
+        await CloseIfDueAsync(call).ConfigureAwait(false);
         while (mustWait())
         {
             var left = wait - context.Time.GetElapsedTime(start);

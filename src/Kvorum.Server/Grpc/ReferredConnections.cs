@@ -25,8 +25,8 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
     private readonly Lock _lock = new();
     private readonly ConditionalWeakTable<OpenConnection, Referrals> _referrals = [];
 
-    /// <summary>When a connection with watches was last closed, by a hash of the client's address.</summary>
-    private readonly long?[] _hostClosedAt = new long?[256];
+    /// <summary>The connections that were recently closed for a watch, and whose clients have not returned.</summary>
+    private readonly List<(uint Source, long ClosedAt)> _left = [];
 
     private long? _closedAt;
 
@@ -47,13 +47,7 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
             var known = _referrals.GetValue(connection, static _ => new());
             known.Watches = IsCounting(known) ? (known.Watches + 1) % (WatchesInARowMax + 1) : 1;
             known.WatchedAt = time.GetTimestamp();
-            if (known.Watches == 1)
-            {
-                known.HasReturned = time.GetElapsedTime(connection.OpenedAt) < recent
-                    && HostClosedAt(connection) is { } closedAt
-                    && time.GetElapsedTime(closedAt, connection.OpenedAt) < ReturnTimeMax;
-            }
-
+            known.HasReturned = known.Watches == 1 ? TakeForReturned(connection) : known.HasReturned;
             return known.Watches > 0;
         }
     }
@@ -68,17 +62,21 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
 
         lock (_lock)
         {
-            // A new connection counts from zero, so a client that has returned keeps this one until a watch is accepted.
+            // A new connection counts from zero, so a client that has returned keeps this one until the count ends.
             var known = _referrals.GetValue(connection, static _ => new());
             var isCounting = IsCounting(known);
-            if (known.IsClosed || (isCounting ? known.HasReturned : IsEarly(connection)))
+            if (known.IsClosed || (isCounting ? known.HasReturned : time.GetElapsedTime(connection.OpenedAt) < AgeMin)
+                || (_closedAt is { } last && time.GetElapsedTime(last) < CloseGapMin))
             {
                 return false;
             }
 
             known.IsClosed = true;
             _closedAt = time.GetTimestamp();
-            HostClosedAt(connection) = isCounting ? _closedAt : HostClosedAt(connection);
+            if (isCounting)
+            {
+                _left.Add((connection.Source, _closedAt.Value));
+            }
         }
 
         connection.Context.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
@@ -87,11 +85,19 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
 
     private bool IsCounting(Referrals known) => known.Watches > 0 && time.GetElapsedTime(known.WatchedAt) < recent;
 
-    private bool IsEarly(OpenConnection connection) => time.GetElapsedTime(connection.OpenedAt) < AgeMin
-        || (_closedAt is { } last && time.GetElapsedTime(last) < CloseGapMin);
+    /// <summary>Behind a balancer all clients have one address, so each close explains only one return.</summary>
+    private bool TakeForReturned(OpenConnection connection)
+    {
+        _left.RemoveAll(left => time.GetElapsedTime(left.ClosedAt) >= recent);
+        var index = _left.FindIndex(left => left.Source == connection.Source && left.ClosedAt <= connection.OpenedAt
+            && time.GetElapsedTime(left.ClosedAt, connection.OpenedAt) < ReturnTimeMax);
+        if (index >= 0)
+        {
+            _left.RemoveAt(index);
+        }
 
-    private ref long? HostClosedAt(OpenConnection connection) =>
-        ref _hostClosedAt[connection.Source % _hostClosedAt.Length];
+        return index >= 0;
+    }
 
     private sealed class Referrals
     {

@@ -11,7 +11,7 @@ internal enum Detachment
     /// </summary>
     NoLeaderSinceStart,
 
-    /// <summary>The node has had no leader since it started, and another cluster has one in its place.</summary>
+    /// <summary>The node has neither caught up nor a leader, and another cluster has one in its place.</summary>
     BesideRival,
 
     /// <summary>The node serves nothing, because its data may not be its cluster's.</summary>

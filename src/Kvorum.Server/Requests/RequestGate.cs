@@ -151,9 +151,12 @@ internal sealed class RequestGate
         : IsOverdue ? Detachment.NoLeaderSinceStart
         : Detachment.None;
 
-    /// <summary>Whether a write would wait for the node to join. A node that refuses writes does not wait.</summary>
-    public bool IsJoining =>
-        Status is { HasJoined: false, Impairment: Impairment.None } && !_isSuspended && _closedBecause is null;
+    /// <summary>
+    /// Whether a write that is in the node would wait for it to join. A slow replay fails no such write, but every
+    /// other impairment does.
+    /// </summary>
+    public bool IsJoining => Status is { HasJoined: false, Impairment: Impairment.None or Impairment.ApplyStalled }
+        && !_isSuspended && _closedBecause is null;
 
     /// <summary>Whether the node has not joined its cluster within <see cref="DetachedAfter"/> of its start.</summary>
     public bool IsOverdue =>

@@ -30,7 +30,7 @@ public sealed class JoiningTests
         _node.Status = because switch
         {
             "joined" => Behind with { HasJoined = true, Leader = null },
-            "impaired" => Behind with { Impairment = Impairment.FarBehind },
+            "impaired" => Behind with { Impairment = Impairment.ApplyStalled, IsRefusing = true },
             "requires the missing leader" => Behind with { Leader = null },
             _ => Behind,
         };
@@ -57,6 +57,21 @@ public sealed class JoiningTests
         await Task.Run(() => _time.Advance(TimeSpan.FromMilliseconds(1)));
 
         await Assert.ThrowsAsync<ReferredException>(() => waiting.WaitAsync(Wait.Usual));
+    }
+
+    [Theory]
+    [InlineData(Impairment.ApplyStalled, false)]
+    [InlineData(Impairment.FarBehind, true)]
+    public async Task Only_a_slow_replay_keeps_a_waiting_call(Impairment impairment, bool isReleased)
+    {
+        using var context = FakeKvorum.Context(_node, time: _time);
+        using var call = NewCall(context, deadline: null);
+        var waiting = call.WaitForJoinAsync();
+
+        _node.Status = Behind with { Impairment = impairment, IsRefusing = true };
+        await Task.Run(() => _time.Advance(TimeSpan.FromSeconds(1)));
+
+        Assert.Equal(isReleased, waiting.IsCompletedSuccessfully);
     }
 
     [Fact]

@@ -70,18 +70,23 @@ public sealed class ReferredConnectionsTests
     }
 
     [Fact]
-    public void Other_clients_behind_a_balancer_do_not_make_a_watcher_seem_to_have_returned()
+    public void Other_clients_behind_a_balancer_are_seldom_taken_for_a_watcher_that_has_returned()
     {
-        Assert.True(IsFirstWatchClosed(Open()));
-        var writer = Open();
-        _time.Advance(TimeSpan.FromSeconds(2));
+        var (writer, earlier) = (Open(), Open());
+        _time.Advance(ReferredConnections.AgeMin);
         Assert.True(_connections.TryClose(writer));
-
         Assert.True(IsFirstWatchClosed(Open()));
+        Assert.True(IsFirstWatchClosed(earlier));
+
+        // Two watchers were closed, so only two can have returned.
+        Assert.Equal([false, false, true], Enumerable.Range(0, 3).Select(_ => IsFirstWatchClosed(Open())));
     }
 
-    private bool IsFirstWatchClosed(OpenConnection connection) =>
-        _connections.CountWatch(connection) && _connections.TryClose(connection);
+    private bool IsFirstWatchClosed(OpenConnection connection)
+    {
+        _time.Advance(TimeSpan.FromMilliseconds(10));
+        return _connections.CountWatch(connection) && _connections.TryClose(connection);
+    }
 
     // The decisions use no buffers, owner or pool.
     private OpenConnection Open() =>

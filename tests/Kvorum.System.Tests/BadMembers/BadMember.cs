@@ -100,7 +100,7 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
         End = t => t.HealAsync(),
     };
 
-    /// <summary>Its link drops full-sized packets. So it hears the leader, but gets none of what it has missed.</summary>
+    /// <summary>Its link drops full-sized packets. So it hears the leader, but gets no missed entry.</summary>
     private static BadMember WithoutEntries => new("restarted and unable to catch up", async t =>
     {
         await t.Bad.StopAsync();

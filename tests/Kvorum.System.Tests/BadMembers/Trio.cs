@@ -97,7 +97,8 @@ internal sealed class Trio : IAsyncDisposable
         {
             using var direct = Connect(member.ClientUrl);
             await Deployment.RetryAsync(
-                $"a read on {member.Name}", async () => Assert.Equal(History, (await direct.GetAsync(HistoryKey))?.Text));
+                $"a read on {member.Name}",
+                async () => Assert.Equal(History, (await direct.GetAsync(HistoryKey))?.Text));
         }
 
         await Deployment.EventuallyAsync(() => "a healthy leader", async () =>
@@ -106,7 +107,8 @@ internal sealed class Trio : IAsyncDisposable
             var isLeading = $"{own?["leader"]}" == $"{own?["header"]?["member_id"]}";
             if (isLeading && await PostAsync(All[1], "maintenance/status", new { }) is { } other)
             {
-                await PostAsync(Bad, "maintenance/transfer-leadership", new { targetID = other["header"]?["member_id"] });
+                var targetID = other["header"]?["member_id"];
+                await PostAsync(Bad, "maintenance/transfer-leadership", new { targetID });
             }
 
             return !isLeading;

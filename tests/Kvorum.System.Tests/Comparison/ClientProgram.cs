@@ -13,15 +13,16 @@ internal sealed class ClientProgram : IDisposable
     private const int ErrorLinesMax = 30;
 
     private readonly Process _process;
+    private readonly Task _reading;
     private readonly Channel<Order> _orders = Channel.CreateUnbounded<Order>();
     private readonly ConcurrentQueue<string> _errors = [];
     private readonly TaskCompletionSource<string[]> _calls = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private ClientProgram(string program, params string[] arguments)
     {
-        _process = Tool.Start(program, Repository.At(Folder), arguments, KvorumProcess.ShortLived);
+        _process = Tool.Start(program, Repository.At(Folder), arguments, Build.Variables);
         _ = SendOrdersAsync();
-        _ = ReadLinesAsync(_process.StandardOutput, OnOutput);
+        _reading = ReadLinesAsync(_process.StandardOutput, OnOutput);
         _ = ReadLinesAsync(_process.StandardError, OnError);
     }
 
@@ -35,8 +36,9 @@ internal sealed class ClientProgram : IDisposable
         Assert.SkipWhen(
             Environment.GetEnvironmentVariable("KVORUM_TEST_GO") is null,
             "KVORUM_TEST_GO does not name a folder with Go and etcd's client (eng/tools.sh).");
-        await Tool.RunAsync(Repository.At("eng/go.sh"), Repository.At($"{Folder}/Go"), "build", "-o", directory.At("go"));
-        return directory.At("go");
+        var program = directory.At("go");
+        await Tool.RunAsync(Repository.At("eng/go.sh"), Repository.At($"{Folder}/Go"), "build", "-o", program);
+        return program;
     }
 
     public static ClientProgram OfGo(string program) => new(program);
@@ -49,15 +51,16 @@ internal sealed class ClientProgram : IDisposable
 
     public async Task<string[]> CallsAsync()
     {
-        await Wait.UntilAsync("a client program", 2 * Wait.Usual, () => _calls.Task.IsCompleted || _process.HasExited);
+        await Task.WhenAny(_calls.Task, _reading).WaitAsync(4 * Wait.Usual);
         AssertRunning();
         return await _calls.Task;
     }
 
     public void Send(Order order) => _orders.Writer.TryWrite(order);
 
-    public void AssertRunning() =>
-        Assert.False(_process.HasExited, $"{_process.StartInfo.FileName} has ended:\n{string.Join('\n', _errors)}");
+    public void AssertRunning() => Assert.False(
+        _reading.IsCompleted,
+        $"The output of {_process.StartInfo.FileName} has ended. {_reading.Exception}\n{string.Join('\n', _errors)}");
 
     public void Dispose()
     {

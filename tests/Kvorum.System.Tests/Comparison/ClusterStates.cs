@@ -10,7 +10,8 @@ internal static class ClusterStates
 {
     private static readonly TimeSpan ReplayTime = TimeSpan.FromSeconds(4);
 
-    public static BadMember Healthy { get; } = new("healthy", _ => Task.CompletedTask) { End = _ => Task.CompletedTask };
+    public static BadMember Healthy { get; } =
+        new("healthy", _ => Task.CompletedTask) { End = _ => Task.CompletedTask };
 
     /// <summary>The states without a quorum.</summary>
     public static BadMember[] Outages { get; } =
@@ -52,7 +53,7 @@ internal static class ClusterStates
     public static BadMember[] OfEtcd { get; } =
         [.. Outages, .. BesideMajority.Where(row => row.Name is "killed" or "frozen")];
 
-    /// <summary>Writes small entries that take long to apply, because each compares many keys.</summary>
+    /// <summary>Writes small entries that take long to apply, because each sorts many keys.</summary>
     private static async Task WriteSlowEntriesAsync(Trio trio)
     {
         var keys = Enumerable.Range(0, 20_000).Select(number => Step.Put($"many/{number}", "same"));
@@ -61,8 +62,8 @@ internal static class ClusterStates
             await trio.Healthy.CommitAsync(new Transaction().Then(puts));
         }
 
-        var counts = Enumerable.Repeat(Step.List(KeyRange.Prefix("many/"), new() { Order = KeyOrder.Value, Limit = 1 }), 8);
-        var slow = new Transaction().Then([.. counts, Step.Put("slow", "entry")]);
+        var sort = Step.List(KeyRange.Prefix("many/"), new() { Order = KeyOrder.Value, Limit = 1 });
+        var slow = new Transaction().Then([.. Enumerable.Repeat(sort, 8), Step.Put("slow", "entry")]);
         for (var clock = Stopwatch.StartNew(); clock.Elapsed < ReplayTime;)
         {
             await trio.Healthy.CommitAsync(slow);

@@ -18,7 +18,7 @@ public sealed class ComparisonTests
     private const int SampleTrials = 250;
 
     /// <summary>Scenes mostly wait.</summary>
-    private static readonly ParallelOptions Lanes = new() { MaxDegreeOfParallelism = 2 };
+    private static readonly ParallelOptions Lanes = new() { MaxDegreeOfParallelism = Campaign.Size(2, 3) };
 
     private static readonly string? Chosen = Environment.GetEnvironmentVariable("KVORUM_SCENES");
 
@@ -56,15 +56,20 @@ public sealed class ComparisonTests
             var trialsMax = isWhole ? int.MaxValue : SampleTrials;
             var differences = await comparison.RunAsync(trialsMax, new(Campaign.Seed + numbered.Index));
             found.Enqueue(Describe(differences));
-            var accepted = AcceptedDifference.All.Select(one => (one.Row, comparison.Accepted.Count(one.Matches.Invoke)));
-            await Console.Error.WriteLineAsync(
-                $"{numbered.Item}: {clock.Elapsed.TotalSeconds:0} s; calls by class {string.Join('/', comparison.CallsByClass)}; "
-                + $"{comparison.Suspected} suspected, {differences.Count} confirmed; "
-                + $"accepted: {string.Join(' ', accepted.Where(one => one.Item2 > 0))}\n{Describe(differences)}");
+            await Console.Error.WriteAsync(
+                $"{numbered.Item}: {clock.Elapsed.TotalSeconds:0} s. {Summarize(comparison)}\n{Describe(differences)}");
         });
 
         var report = string.Concat(found);
         Assert.True(report.Length == 0, $"Worse than {release}, with KVORUM_TEST_SEED={Campaign.Seed}:\n{report}");
+    }
+
+    private static string Summarize(SceneComparison comparison)
+    {
+        var calls = Enum.GetValues<OutcomeClass>().Select(kind => $"{comparison.CallsByClass[(int)kind]} {kind}");
+        var accepted = comparison.Accepted.CountBy(difference => AcceptedDifference.Find(difference)?.Row ?? "");
+        return $"Calls: {string.Join(", ", calls)}. Suspected differences: {comparison.Suspected}."
+            + string.Concat(accepted.Select(row => $"\n    {row.Value} accepted: {row.Key}"));
     }
 
     private static string Describe(List<Difference> differences) => string.Concat(

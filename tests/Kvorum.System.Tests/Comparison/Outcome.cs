@@ -19,6 +19,9 @@ internal enum OutcomeClass
 /// <param name="EndedInFault">Whether it ended before the test ended the cluster's fault.</param>
 internal sealed record Outcome(OutcomeClass Class, TimeSpan Time, bool EndedInFault, string Error = "")
 {
+    /// <summary>The error of a call that was still running when its round ended.</summary>
+    public const string NoEnd = "no end";
+
     private const int DelayFactorMin = 10;
 
     private static readonly TimeSpan DelayMin = TimeSpan.FromSeconds(2);

@@ -16,12 +16,6 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
 
     private const string LargeKey = "large";
 
-    /// <summary>A node judges its own state after 5 s.</summary>
-    private static readonly TimeSpan SettledAfter = TimeSpan.FromSeconds(7);
-
-    /// <summary>The trials start one after another over this time, so that they do not delay each other.</summary>
-    private static readonly TimeSpan Spread = TimeSpan.FromSeconds(2);
-
     /// <summary>How long a fault lasts once it has settled. An outage outlasts the Go client's attempts.</summary>
     private static readonly (TimeSpan BesideMajority, TimeSpan Outage) FaultTime =
         (TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(15));
@@ -35,7 +29,7 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
 
     private readonly CancellationTokenSource _end = new();
     private readonly List<Run> _runs = [];
-    private long _lastWriteDueAt = long.MaxValue;
+    private Task? _pausesEnded;
     private long _lastWrittenAt = long.MaxValue;
     private long _faultEndedAt = long.MaxValue;
 
@@ -49,12 +43,10 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
         var writing = KeepWritingAsync(shared);
         await scene.State.Make(trio);
 
-        var settled = scene.IsHealthy ? TimeSpan.Zero : SettledAfter;
-        var lastWrite = settled + Spread + TrialTable.PauseMax;
-        Volatile.Write(ref _lastWriteDueAt, Stopwatch.GetTimestamp() + (long)(lastWrite.TotalSeconds * Stopwatch.Frequency));
-        var starts = Task.WhenAll(_runs.Select(run => StartAsync(run, run.Trial.IsLate ? settled : TimeSpan.Zero)));
+        Volatile.Write(ref _pausesEnded, Task.Delay(scene.SettledAfter + TrialTable.Spread + TrialTable.PauseMax));
+        var starts = Task.WhenAll(_runs.Select(StartAsync));
         var isOutage = ClusterStates.Outages.Contains(scene.State);
-        await WaitForReportsAsync(settled + (isOutage ? FaultTime.Outage : FaultTime.BesideMajority));
+        await WaitForReportsAsync(scene.SettledAfter + (isOutage ? FaultTime.Outage : FaultTime.BesideMajority));
         await starts;
         if (scene.State.End is { } end)
         {
@@ -130,9 +122,9 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
         }
     }
 
-    private async Task StartAsync(Run run, TimeSpan after)
+    private async Task StartAsync(Run run)
     {
-        await Task.Delay(after + (Spread * _runs.IndexOf(run) / _runs.Count));
+        await Task.Delay(run.Trial.StartsAfter);
         if (run.Trial.Size is ResultSize.LargeOnThinLink)
         {
             Array.ForEach(run.Links, link => link.BytesPerSecond = LargeBytes);
@@ -160,7 +152,7 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
             try
             {
                 await Task.Delay(BusyInterval, _end.Token);
-                var isLast = Stopwatch.GetTimestamp() >= Volatile.Read(ref _lastWriteDueAt);
+                var isLast = Volatile.Read(ref _pausesEnded) is { IsCompleted: true };
                 if (isLast && _lastWrittenAt == long.MaxValue)
                 {
                     await trio.Healthy.PutAsync(shared.IdleKey, shared.LastValue, cancel: _end.Token);
@@ -194,15 +186,15 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
         {
             return part is Report.Lock
                 ? new(OutcomeClass.Right, TimeSpan.Zero, EndedInFault: false)
-                : new(OutcomeClass.Unknown, Stopwatch.GetElapsedTime(run.StartedAt), EndedInFault: false, "no end");
+                : new(OutcomeClass.Unknown, Stopwatch.GetElapsedTime(run.StartedAt), false, Outcome.NoEnd);
         }
 
         // When something held is lost depends on its last renewal or event, so only its success has a time.
         var start = part is Report.Call ? run.StartedAt
             : found.Report.Class is OutcomeClass.Right ? Math.Min(Volatile.Read(ref _lastWrittenAt), found.At)
             : found.At;
-        return new(
-            found.Report.Class, Stopwatch.GetElapsedTime(start, found.At), found.At < _faultEndedAt, found.Report.Error);
+        var time = Stopwatch.GetElapsedTime(start, found.At);
+        return new(found.Report.Class, time, EndedInFault: found.At < _faultEndedAt, found.Report.Error);
     }
 
     private sealed record Run(Trial Trial, ClientProgram By, FrozenLink[] Links, Order Order)

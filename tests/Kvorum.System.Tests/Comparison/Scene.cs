@@ -8,6 +8,9 @@ internal sealed record Scene(BadMember State, bool IsEtcd, bool HasUsers, bool I
 {
     public bool IsHealthy => State == ClusterStates.Healthy;
 
+    /// <summary>A node judges its own state after 5 s.</summary>
+    public TimeSpan SettledAfter => TimeSpan.FromSeconds(IsHealthy ? 0 : 7);
+
     public bool HasEveryCall => IsHealthy || (ClusterStates.Outages.Contains(State) && !IsEtcd);
 
     /// <summary>Every scene, the slowest first. The seed varies those beside a healthy majority.</summary>

@@ -7,7 +7,7 @@ namespace Kvorum.SystemTests.Comparison;
 internal sealed class SceneComparison : IAsyncDisposable
 {
     /// <summary>The most trials that run at once on a side.</summary>
-    private const int RoundTrials = 400;
+    private const int RoundTrials = 600;
 
     /// <summary>A suspected difference runs again in so many rounds, with so many clients in each.</summary>
     private const int Repeats = 3;
@@ -47,6 +47,8 @@ internal sealed class SceneComparison : IAsyncDisposable
 
     public int Suspected { get; private set; }
 
+    private List<ClientProgram> Programs => [.. _clients.Values.Append(_newLibrary).Distinct()];
+
     /// <returns>The differences that showed in every repetition.</returns>
     public async Task<List<Difference>> RunAsync(int trialsMax, Random random)
     {
@@ -59,20 +61,25 @@ internal sealed class SceneComparison : IAsyncDisposable
         await _newLibrary.CallsAsync();
         if (_scene is { IsHealthy: true, IsEtcd: false })
         {
-            Assert.Superset((await _newStage.MethodsAsync()).Append("Put").ToHashSet(), calls[ClientKind.Go].ToHashSet());
+            var methods = (await _newStage.MethodsAsync()).ToHashSet();
+            Assert.Contains("Put", methods);
+            Assert.Superset(methods, calls[ClientKind.Go].ToHashSet());
         }
 
         List<Difference> suspects = [];
+        var mute = calls.Keys.ToHashSet();
         foreach (var trials in TrialTable.Of(_scene, calls, random).Take(trialsMax).Chunk(RoundTrials))
         {
             var pairs = await CompareAsync(trials);
             pairs.FindAll(pair => pair is { Part: Report.Call }).ForEach(pair => CallsByClass[(int)pair.New.Class]++);
+            mute.ExceptWith(pairs.Where(HasEnded).Select(pair => pair.Trial.Client));
             var worse = pairs.Where(pair => pair.New.IsWorseThan(pair.Old)).ToLookup(AcceptedDifference.Covers);
             Accepted.AddRange(worse[true]);
             suspects.AddRange(worse[false]);
         }
 
         Assert.True(CallsByClass[(int)OutcomeClass.Right] > 0, $"No call succeeded in {_scene}.");
+        Assert.True(mute.Count == 0, $"No call of {string.Join(", ", mute)} ended in {_scene}.");
         Suspected = suspects.Count;
         for (var repeat = 0; repeat < Repeats; repeat++)
         {
@@ -80,17 +87,14 @@ internal sealed class SceneComparison : IAsyncDisposable
         }
 
         return suspects;
+
+        static bool HasEnded(Difference pair) => pair is { Part: Report.Call, New.Error: not Outcome.NoEnd };
     }
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var program in _clients.Values.Append(_newLibrary).Distinct())
-        {
-            program.Dispose();
-        }
-
-        await _oldStage.DisposeAsync();
-        await _newStage.DisposeAsync();
+        Programs.ForEach(program => program.Dispose());
+        await Task.WhenAll(_oldStage.DisposeAsync().AsTask(), _newStage.DisposeAsync().AsTask());
     }
 
     /// <summary>Keeps a difference if each of its new outcomes is worse than each of its old ones.</summary>
@@ -122,7 +126,7 @@ internal sealed class SceneComparison : IAsyncDisposable
         }
         finally
         {
-            _clients.Values.Append(_newLibrary).Distinct().ToList().ForEach(program => program.Send(new(Order.Close)));
+            Programs.ForEach(program => program.Send(new(Order.Close)));
         }
 
         var (olds, news) = (await onOld, new Queue<Dictionary<string, Outcome>>(await onNew));
@@ -131,19 +135,23 @@ internal sealed class SceneComparison : IAsyncDisposable
         {
             var shared = news.Dequeue();
             pairs.AddRange(_scene.IsEtcd ? [] : PairsOf(Subject.Server, trial, olds[index], shared));
-            pairs.AddRange(trial.Client is ClientKind.Library ? PairsOf(Subject.Library, trial, shared, news.Dequeue()) : []);
+            if (trial.Client is ClientKind.Library)
+            {
+                pairs.AddRange(PairsOf(Subject.Library, trial, shared, news.Dequeue()));
+            }
         }
 
         return pairs;
     }
 
-    /// <summary>A patient call on a healthy cluster must succeed, so that two broken sides are not equal.</summary>
+    /// <summary>A patient call or a watch on a healthy cluster must succeed, even if the old side fails too.</summary>
     private IEnumerable<Difference> PairsOf(
         Subject subject, Trial trial, Dictionary<string, Outcome> old, Dictionary<string, Outcome> @new)
     {
-        var mustSucceed = _scene.IsHealthy && trial is { DeadlineSeconds: TrialTable.PatientSeconds, Pause: null };
         return from part in trial.Parts
-               let expected = mustSucceed && part is Report.Call ? old[part] with { Class = OutcomeClass.Right } : old[part]
+               let mustSucceed = _scene.IsHealthy && trial.Pause is null
+                   && (part is Report.IdleWatch || trial.DeadlineSeconds == TrialTable.PatientSeconds)
+               let expected = mustSucceed ? old[part] with { Class = OutcomeClass.Right } : old[part]
                select new Difference(_release, _scene, subject, trial, part, expected, @new[part]);
     }
 }

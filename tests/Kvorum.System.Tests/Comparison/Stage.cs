@@ -1,21 +1,9 @@
+using System.Text.RegularExpressions;
 using Kvorum.SystemTests.BadMembers;
 using Kvorum.SystemTests.Mistakes;
 using Kvorum.SystemTests.Procedures;
 
 namespace Kvorum.SystemTests.Comparison;
-
-/// <summary>A version of the product.</summary>
-/// <param name="Libraries">The folder with its client library.</param>
-internal sealed record Build(string Name, string Program, string Libraries)
-{
-    public static Build Today { get; } = new("today", KvorumProcess.Binary, AppContext.BaseDirectory);
-
-    public static async Task<Build> OfAsync(string release)
-    {
-        var program = await ReleasedBuild.ProgramAsync(release);
-        return new(release, program, Path.GetDirectoryName(program) ?? "");
-    }
-}
 
 /// <summary>A scene's cluster on one version of the server. It is used again if the scene's fault can end.</summary>
 internal sealed class Stage(Scene scene, Build server) : IAsyncDisposable
@@ -38,7 +26,7 @@ internal sealed class Stage(Scene scene, Build server) : IAsyncDisposable
     }
 
     /// <summary>The names of the gRPC methods that the server counts, which are all that it has.</summary>
-    public async Task<IEnumerable<string>> MethodsAsync() => System.Text.RegularExpressions.Regex
+    public async Task<IEnumerable<string>> MethodsAsync() => Regex
         .Matches(await (await HealthyTrioAsync()).MetricsAsync(), "\ngrpc_server_started_total.*grpc_method=\"(\\w+)\"")
         .Select(match => match.Groups[1].Value);
 
@@ -67,5 +55,6 @@ internal sealed class Stage(Scene scene, Build server) : IAsyncDisposable
     {
         member.Release = (server.Name, server.Program);
         member.Etcd = scene.IsEtcd ? Tool.OfEtcd35("etcd") : null;
+        member.Environment[Build.Optimizer] = Build.Variables[Build.Optimizer];
     }
 }

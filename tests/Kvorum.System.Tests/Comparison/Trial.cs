@@ -9,7 +9,7 @@ internal enum ClientKind
     Python,
 }
 
-/// <summary>The endpoints of a client. Each begins with the bad member.</summary>
+/// <summary>The endpoints of a client. The first, and a balancer's first choice, is the bad member.</summary>
 internal enum Route
 {
     OneEndpoint,
@@ -41,9 +41,12 @@ internal sealed record Pause(int Seconds, bool OfResponses);
 
 /// <summary>One call by a client of its own.</summary>
 /// <param name="DeadlineSeconds">0 for none.</param>
-/// <param name="IsLate">Whether it starts when the cluster's state has settled, instead of when it has begun.</param>
+/// <param name="IsLate">Whether it starts when the cluster's state has settled, instead of before that.</param>
 internal sealed record Trial(ClientKind Client, Route Route, string Call, int DeadlineSeconds, bool IsLate)
 {
+    /// <summary>From the start of the cluster's state. A repetition keeps it.</summary>
+    public TimeSpan StartsAfter { get; init; }
+
     public ClientPast Past { get; init; }
 
     public ResultSize Size { get; init; }
@@ -57,6 +60,7 @@ internal sealed record Trial(ClientKind Client, Route Route, string Call, int De
 
     public override string ToString() =>
         $"{Past} {Client}, {Route}, {Call}, {Size}, "
-        + $"{(DeadlineSeconds == 0 ? "no deadline" : $"deadline {DeadlineSeconds} s")}{(IsLate ? ", late" : "")}"
+        + $"{(DeadlineSeconds == 0 ? "no deadline" : $"deadline {DeadlineSeconds} s")}"
+        + $", at {StartsAfter.TotalSeconds:0.0} s"
         + (Pause is null ? "" : $", {(Pause.OfResponses ? "responses" : "requests")} pause {Pause.Seconds} s");
 }

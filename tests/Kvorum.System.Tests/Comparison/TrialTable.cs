@@ -18,6 +18,9 @@ internal static class TrialTable
 
     private static readonly Pause?[] Pauses = [null, new(1, false), new(1, true), new(4, false), new(4, true)];
 
+    /// <summary>Trials start over this time, so that they do not delay each other.</summary>
+    public static TimeSpan Spread { get; } = TimeSpan.FromSeconds(2);
+
     public static TimeSpan PauseMax { get; } = TimeSpan.FromSeconds(Pauses.Max(pause => pause?.Seconds ?? 0));
 
     /// <param name="calls">The calls that each kind of client can make.</param>
@@ -39,8 +42,11 @@ internal static class TrialTable
         var hindered = all.ToLookup(trial => trial is not { Pause: null, Size: ResultSize.Small });
         Trial[] chosen = scene.IsHealthy ? all : [.. hindered[false], .. hindered[true].Take(HinderedInFault)];
         random.Shuffle(chosen);
-        return chosen;
+        return [.. chosen.Select(trial => trial with { StartsAfter = StartOf(scene, trial, random.NextDouble()) })];
     }
+
+    private static TimeSpan StartOf(Scene scene, Trial trial, double share) =>
+        scene.IsHealthy || trial.IsLate ? scene.SettledAfter + (share * Spread) : share * scene.SettledAfter;
 
     private static IEnumerable<Trial> VariantsOf(Trial plain) => !CommonCalls.Contains(plain.Call) ? [plain] :
         from past in Enum.GetValues<ClientPast>()

@@ -18,7 +18,7 @@ var refusals = []string{"no leader", "no connection available", "too many reques
 func classify(err error, c call) outcome {
 	has := func(text string) bool { return strings.Contains(err.Error(), text) }
 	switch {
-	case err == nil || c.isRefused && isDecision(err):
+	case err == nil || c.isRefused && isDecision(err) && !slices.ContainsFunc(refusals, has):
 		return outcome{}
 	case errors.Is(err, errWrong):
 		return outcome{wrong, err}

@@ -57,8 +57,11 @@ internal sealed class LibraryCalls(KvorumClient client, Order order)
     private async Task ScanAsync() => Check(await client
         .ScanAsync(KeyRange.Prefix(order.Value.Key), new ReadOptions { Timeout = Deadline }).SingleOrDefaultAsync());
 
-    private async Task TakeAsync() =>
-        Check((await client.CommitAsync(new Transaction().Then(Step.Get(Key), Step.Delete(Key)), Options)).Steps[0].Item);
+    private async Task TakeAsync()
+    {
+        var result = await client.CommitAsync(new Transaction().Then(Step.Get(Key), Step.Delete(Key)), Options);
+        Check(result.Steps[0].Item);
+    }
 
     private async Task LockAsync()
     {

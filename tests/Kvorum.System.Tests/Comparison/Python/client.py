@@ -10,6 +10,7 @@ import etcd3
 from etcd3 import exceptions
 
 RIGHT, NO_EFFECT, UNKNOWN, WRONG = range(4)
+NO_PROXY = [("grpc.enable_http_proxy", 0)]
 WRITES = {"Put", "Txn", "LeaseGrant"}
 
 
@@ -65,7 +66,8 @@ def run(order, clients, output):
     db = None
     try:
         timeout = order["DeadlineMs"] / 1000 or None
-        db = etcd3.client(url.hostname, url.port, timeout=timeout, user=order["User"], password=order["Password"])
+        login = {"user": order["User"], "password": order["Password"]}
+        db = etcd3.client(url.hostname, url.port, timeout=timeout, grpc_options=NO_PROXY, **login)
         clients.append(db)
         CALLS[order["Call"]](db, order)
     except Exception as error:
