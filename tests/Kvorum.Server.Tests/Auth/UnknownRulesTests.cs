@@ -173,5 +173,8 @@ public sealed class UnknownRulesTests
     private static ServerOptions Patient(ServerOptions options) =>
         options with { RequestTimeout = TimeSpan.FromSeconds(30) };
 
-    private sealed record Deadline(TimeSpan Remaining = default, CancellationToken Cancel = default) : IRequestDeadline;
+    private sealed record Deadline(TimeSpan Remaining = default, CancellationToken Cancel = default) : IRequestDeadline
+    {
+        public Task WaitForJoinAsync() => Task.CompletedTask;
+    }
 }

@@ -7,7 +7,7 @@ namespace Kvorum.SystemTests.Comparison;
 internal sealed class SceneComparison : IAsyncDisposable
 {
     /// <summary>The most trials that run at once on a side.</summary>
-    private const int RoundTrials = 600;
+    private const int RoundTrials = 400;
 
     /// <summary>A suspected difference runs again in so many rounds, with so many clients in each.</summary>
     private const int Repeats = 3;

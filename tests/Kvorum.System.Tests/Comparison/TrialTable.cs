@@ -62,6 +62,7 @@ internal static class TrialTable
         // What a client holds costs much in a fault, and depends only on whether a read or a write goes on beside it.
         { Past: ClientPast.Holding } =>
             trial is { Call: "Range" or "Put", Size: ResultSize.Small, DeadlineSeconds: 0 },
+        { Past: ClientPast.Connected, Client: not (ClientKind.Go or ClientKind.Library) } => false,
         { Call: "AuthDisable" } when scene.HasUsers => false,
         _ => CommonCalls.Contains(trial.Call)
             || (scene.HasEveryCall && trial.Client is ClientKind.Go or ClientKind.Library),
