@@ -4,7 +4,7 @@ namespace Kvorum.Node.Tests;
 
 public sealed class JoinProgressTests
 {
-    private readonly JoinProgress _join = new(heartbeatTicks: 10, recentTicks: 500);
+    private readonly JoinProgress _join = new(heartbeatTicks: 10);
 
     [Fact]
     public void A_follower_asks_once_per_heartbeat_until_it_has_a_read_index()
@@ -35,18 +35,6 @@ public sealed class JoinProgressTests
 
         Assert.True(Describe(NodeRole.Follower, applied: 0).HasJoined);
         Assert.False(_join.Tick(1, hasLeader: true));
-    }
-
-    [Fact]
-    public void A_lost_leader_is_recent_for_a_while()
-    {
-        Assert.False(Describe(NodeRole.Follower, applied: 0).HasRecentLeader);
-        _join.Tick(1, hasLeader: true);
-
-        _join.Tick(501, hasLeader: false);
-        Assert.True(Describe(NodeRole.Follower, applied: 0).HasRecentLeader);
-        _join.Tick(502, hasLeader: false);
-        Assert.False(Describe(NodeRole.Follower, applied: 0).HasRecentLeader);
     }
 
     private NodeStatus Describe(NodeRole role, ulong applied) =>

@@ -280,8 +280,10 @@ public sealed record NodeStatus
     /// <summary>Whether this node has led, or has applied a leader's read index, since it started.</summary>
     internal bool HasJoined { get; init; }
 
-    /// <summary>Whether this node knows a leader, or has known one within the last few election timeouts.</summary>
-    internal bool HasRecentLeader { get; init; }
+    /// <summary>
+    /// Whether a leader has sent this node more than heartbeats since it started, so that it can tell how far it lags.
+    /// </summary>
+    internal bool KnowsLeaderCommit { get; init; }
 
     public required ulong CommitIndex { get; init; }
 

@@ -140,6 +140,7 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
         Impairment = _impairment,
         ImpairmentAge = _impairment is Impairment.None ? TimeSpan.Zero : TimeOf(_now - _since),
         IsRefusing = _isRefusing,
+        KnowsLeaderCommit = _leaderCommit > LogIndex.Zero,
         SyncAge = TimeOf(_syncTicks),
         ApplyAge = TimeOf(_applyTicks),
         BehindAge = TimeOf(_behindTicks),

@@ -7,20 +7,15 @@ namespace Kvorum.Node;
 /// that a leader confirmed. Only a read index shows how far the node must catch up, because a heartbeat's commit index
 /// is capped at the follower's own log. Only the replica's thread uses it.
 /// </summary>
-/// <param name="recentTicks">For how long a lost leader counts as recent.</param>
-internal sealed class JoinProgress(long heartbeatTicks, long recentTicks)
+internal sealed class JoinProgress(long heartbeatTicks)
 {
     private LogIndex? _readIndex;
     private bool _hasJoined;
-    private long _now;
     private long _probeAt;
-    private long _recentUntil = -1;
 
     /// <returns>Whether to ask the leader for a read index now.</returns>
     public bool Tick(long now, bool hasLeader)
     {
-        _now = now;
-        _recentUntil = hasLeader ? now + recentTicks : _recentUntil;
         var isProbeDue = hasLeader && !_hasJoined && _readIndex is null && now >= _probeAt;
         _probeAt = isProbeDue ? now + heartbeatTicks : _probeAt;
         return isProbeDue;
@@ -31,7 +26,6 @@ internal sealed class JoinProgress(long heartbeatTicks, long recentTicks)
     public NodeStatus Describe(NodeStatus status)
     {
         _hasJoined |= status.Role is NodeRole.Leader || status.AppliedIndex >= _readIndex?.Value;
-        var hasRecentLeader = status.Leader is not null || _now <= _recentUntil;
-        return status with { HasJoined = _hasJoined, HasRecentLeader = hasRecentLeader };
+        return status with { HasJoined = _hasJoined };
     }
 }

@@ -36,7 +36,7 @@ internal sealed class StatusPublisher
         _detector = detector;
         _memory = memory;
         _current = Empty();
-        Join = new JoinProgress(options.HeartbeatTicks, detector.LimitTicks);
+        Join = new JoinProgress(options.HeartbeatTicks);
     }
 
     public NodeStatus Current => Volatile.Read(ref _current);

@@ -91,8 +91,9 @@ internal sealed class GrpcCall : ClientRequest
     public Task ReferIfDetachedAsync(bool needsLeader) =>
         needsLeader && Referral is var (rules, method) ? rules.CheckLeaderAsync(method, this) : Task.CompletedTask;
 
-    public override Task WaitForJoinAsync() =>
-        Referral is var (rules, method) ? rules.WaitForJoinAsync(method, this) : Task.CompletedTask;
+    public override Task WaitForJoinAsync() => Referral is not var (rules, method) ? Task.CompletedTask
+        : HasLeader ? rules.CheckLeaderAsync(method, this)
+        : rules.WaitForJoinAsync(method, this);
 
     /// <summary>Ends a long-running call with an error. The first reason wins. Callable from any thread.</summary>
     public void End(GrpcException reason)

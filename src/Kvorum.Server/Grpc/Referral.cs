@@ -72,7 +72,7 @@ internal sealed class Referral(ServerContext context)
     public Task WaitForJoinAsync(GrpcMethod method, GrpcCall call)
     {
         if (!Gate.IsJoining || Gate.Status.IsRefusing || Gate.Detachment is not Detachment.None || method.IsStreaming
-            || !call.IsGoClient || call is { RequiresLeader: true, HasLeader: false })
+            || !call.IsGoClient || !Retries(call))
         {
             return Task.CompletedTask;
         }
@@ -96,8 +96,9 @@ internal sealed class Referral(ServerContext context)
             ? new ReferredException(Detachment.BesideRival)
             : failure;
 
-    /// <summary>Whether the client is known to retry, and has not asked to fail if there is no leader.</summary>
-    private static bool Retries(GrpcCall call) => call.IsKvorumClient || (call.IsGoClient && !call.RequiresLeader);
+    /// <summary>Whether the client is known to retry, and has not asked to fail for lack of a leader.</summary>
+    private static bool Retries(GrpcCall call) =>
+        call.IsKvorumClient || (call.IsGoClient && (!call.RequiresLeader || call.HasLeader));
 
     /// <summary>The calls that need a leader, and that etcd's Go client repeats (client/v3/retry.go).</summary>
     private static bool IsRepeatable(GrpcMethod method) => method.Name is "Range" or "LeaseGrant" or "LeaseRevoke"

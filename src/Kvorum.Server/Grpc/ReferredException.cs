@@ -14,6 +14,6 @@ internal sealed class ReferredException(Detachment detachment)
         Detachment.Paused => "is paused, because its data may not be its cluster's",
         Detachment.BesideRival => "has no leader, and another cluster runs at its members' addresses",
         Detachment.None => "has not caught up with a leader since it started",
-        _ => "has had no leader since it started, or lost it before it had caught up",
+        _ => "has had no leader since it started, or only its heartbeats",
     };
 }

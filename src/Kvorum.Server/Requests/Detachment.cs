@@ -6,12 +6,12 @@ internal enum Detachment
     None,
 
     /// <summary>
-    /// The node has had no leader for several election timeouts, and has not caught up with one since it started. It
-    /// may be the cluster's only survivor, so it still serves what needs no leader.
+    /// The node has had no leader, or only its heartbeats, since it started several election timeouts ago. It may be
+    /// the cluster's only survivor, so it still serves what needs no leader.
     /// </summary>
     NoLeaderSinceStart,
 
-    /// <summary>The node has neither caught up nor a leader, and another cluster has one in its place.</summary>
+    /// <summary>The node has had no leader since it started, and another cluster has one in its place.</summary>
     BesideRival,
 
     /// <summary>The node serves nothing, because its data may not be its cluster's.</summary>

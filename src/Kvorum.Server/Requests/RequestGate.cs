@@ -142,12 +142,12 @@ internal sealed class RequestGate
     public TimeSpan DetachedAfter { get; }
 
     /// <summary>
-    /// Why clients should use another member. A node that has joined and then lost its leader is not detached, because
-    /// it cannot tell whether the others have one.
+    /// Why clients should use another member. A node that has lost its leader is not detached, because it cannot tell
+    /// whether the others have one. Nor is a node that is catching up, which is impaired if that takes long.
     /// </summary>
     public Detachment Detachment => _isSuspended ? Detachment.Paused
-        : Status is not { HasJoined: false, HasRecentLeader: false, Leader: null } ? Detachment.None
-        : _hasRival ? Detachment.BesideRival
+        : Status is not { HasJoined: false, KnowsLeaderCommit: false } status ? Detachment.None
+        : _hasRival && status.Leader is null ? Detachment.BesideRival
         : IsOverdue ? Detachment.NoLeaderSinceStart
         : Detachment.None;
 

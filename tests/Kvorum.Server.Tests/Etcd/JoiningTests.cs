@@ -14,7 +14,8 @@ namespace Kvorum.Server.Tests.Etcd;
 public sealed class JoiningTests
 {
     private static readonly (string, string) Go = (ClientVersions.Header, "3.5");
-    private static readonly NodeStatus Behind = FakeKvorum.Leading with { Role = NodeRole.Follower, HasJoined = false };
+    private static readonly NodeStatus Behind =
+        FakeKvorum.Leading with { Role = NodeRole.Follower, HasJoined = false, KnowsLeaderCommit = true };
 
     private readonly FakeTimeProvider _time = new();
     private readonly FakeKvorum _node = new() { Status = Behind };

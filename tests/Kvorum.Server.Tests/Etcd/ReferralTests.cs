@@ -44,17 +44,31 @@ public sealed class ReferralTests
     [InlineData(true, false, 3_600, false)]
     [InlineData(false, true, 3_600, false)]
     [InlineData(false, false, 5, true)]
-    public void Neither_a_start_nor_an_election_nor_a_lost_quorum_detaches_a_node(
-        bool hasJoined, bool hasRecentLeader, int seconds, bool isDetached)
+    public void Neither_a_start_nor_catching_up_nor_a_lost_quorum_detaches_a_node(
+        bool hasJoined, bool isCatchingUp, int seconds, bool isDetached)
     {
         var time = new TestClock();
         var status = FakeKvorum.Leading with { Leader = null, HasJoined = hasJoined };
-        var node = new FakeKvorum { Status = status with { HasRecentLeader = hasRecentLeader } };
+        var node = new FakeKvorum { Status = status with { KnowsLeaderCommit = isCatchingUp } };
         using var context = FakeKvorum.Context(node, time: time);
         context.Gate.SetRival(exists: hasJoined);
         time.Advance(TimeSpan.FromSeconds(seconds));
 
         Assert.Equal(isDetached, context.Gate.Detachment is not Detachment.None);
+    }
+
+    [Fact]
+    public void Heartbeats_alone_do_not_keep_a_node_from_being_detached()
+    {
+        var time = new TestClock();
+        var node = new FakeKvorum { Status = FakeKvorum.Leading with { Leader = 2, HasJoined = false } };
+        using var context = FakeKvorum.Context(node, time: time);
+        context.Gate.SetRival(exists: true);
+        Assert.Equal(Detachment.None, context.Gate.Detachment);
+
+        time.Advance(context.Gate.DetachedAfter);
+
+        Assert.Equal(Detachment.NoLeaderSinceStart, context.Gate.Detachment);
     }
 
     [Fact]

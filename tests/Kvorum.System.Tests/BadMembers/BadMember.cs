@@ -110,7 +110,7 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
     })
     {
         Form = t => t.FormWithPeerLinkAsync(),
-        Settle = t => t.RefusesAsync("far behind"),
+        Settle = t => t.RefusesAsync("only its heartbeats|far behind"),
         End = t => Task.Run(() =>
         {
             t.PeerLink!.BlockBytesMax = null;

@@ -152,7 +152,7 @@ internal sealed class Trio : IAsyncDisposable
             Task.WhenAll(HealthyUrls.Select(async url => NodeState.Parse(await _http.GetStringAsync(new Uri(url)))));
     }
 
-    /// <summary>Waits until the bad member gives this reason for serving no linearizable read.</summary>
+    /// <summary>Waits until the bad member serves no linearizable read, for a reason that matches.</summary>
     public async Task RefusesAsync(string reason)
     {
         using var direct = Connect(Bad.ClientUrl);
@@ -161,7 +161,7 @@ internal sealed class Trio : IAsyncDisposable
         {
             var options = new ReadOptions { Timeout = TimeSpan.FromSeconds(8) };
             last = await Record.ExceptionAsync(() => direct.GetAsync(HistoryKey, options));
-            return last?.Message.Contains(reason) is true;
+            return Regex.IsMatch(last?.Message ?? "", reason);
         });
     }
 
