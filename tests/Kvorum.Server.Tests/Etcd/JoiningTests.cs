@@ -52,12 +52,11 @@ public sealed class JoiningTests
         using var call = NewCall(context, deadlineMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null);
         var waiting = call.WaitForJoinAsync();
 
-        // On a thread of the pool, the call has set its next timer or has ended when Advance returns.
-        await Task.Run(() => _time.Advance(TimeSpan.FromMilliseconds(waitMs - 1)));
+        await AdvanceAsync(waitMs - 1);
         Assert.False(waiting.IsCompleted);
-        await Task.Run(() => _time.Advance(TimeSpan.FromMilliseconds(1)));
+        await AdvanceAsync(1);
 
-        await Assert.ThrowsAsync<ReferredException>(() => waiting.WaitAsync(Wait.Usual));
+        await Assert.ThrowsAsync<ReferredException>(() => waiting.WaitAsync(Wait.Usual, GrpcClient.Cancel));
     }
 
     [Theory]
@@ -70,7 +69,7 @@ public sealed class JoiningTests
         var waiting = call.WaitForJoinAsync();
 
         _node.Status = Behind with { Impairment = impairment, IsRefusing = true };
-        await Task.Run(() => _time.Advance(TimeSpan.FromSeconds(1)));
+        await AdvanceAsync(1_000);
 
         Assert.Equal(isReleased, waiting.IsCompletedSuccessfully);
     }
@@ -112,4 +111,7 @@ public sealed class JoiningTests
         var method = new RangeMethod(new EtcdNode(context), "etcdserverpb.KV", isStream: kind is "stream");
         return new GrpcCall(http, deadline, isJson: false, null, context) { Referral = (new(context), method) };
     }
+
+    /// <summary>On a thread of the pool, a call has set its next timer or has ended when Advance returns.</summary>
+    private Task AdvanceAsync(int ms) => Task.Run(() => _time.Advance(TimeSpan.FromMilliseconds(ms)));
 }

@@ -12,6 +12,7 @@ internal sealed class ClientProgram : IDisposable
     private const string Python = "/usr/bin/python3";
     private const int ErrorLinesMax = 30;
 
+    private readonly string _name;
     private readonly Process _process;
     private readonly Task _reading;
     private readonly Channel<Order> _orders = Channel.CreateUnbounded<Order>();
@@ -20,7 +21,9 @@ internal sealed class ClientProgram : IDisposable
 
     private ClientProgram(string program, params string[] arguments)
     {
-        _process = Tool.Start(program, Repository.At(Folder), arguments, Build.Variables);
+        // In an outage, hundreds of clients retry as fast as they can. They must not starve the nodes.
+        _name = program;
+        _process = Tool.Start("nice", Repository.At(Folder), ["-n", "5", program, .. arguments], Build.Variables);
         _ = SendOrdersAsync();
         _reading = ReadLinesAsync(_process.StandardOutput, OnOutput);
         _ = ReadLinesAsync(_process.StandardError, OnError);
@@ -60,7 +63,7 @@ internal sealed class ClientProgram : IDisposable
 
     public void AssertRunning() => Assert.False(
         _reading.IsCompleted,
-        $"The output of {_process.StartInfo.FileName} has ended. {_reading.Exception}\n{string.Join('\n', _errors)}");
+        $"The output of {_name} has ended. {_reading.Exception}\n{string.Join('\n', _errors)}");
 
     public void Dispose()
     {

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Kvorum.Client;
 using Kvorum.SystemTests.BadMembers;
-using Kvorum.SystemTests.Mistakes;
 
 namespace Kvorum.SystemTests.Comparison;
 

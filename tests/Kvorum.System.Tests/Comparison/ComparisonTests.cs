@@ -17,9 +17,6 @@ public sealed class ComparisonTests
     /// <summary>Of each scene in a sample.</summary>
     private const int SampleTrials = 250;
 
-    /// <summary>Scenes mostly wait.</summary>
-    private static readonly ParallelOptions Lanes = new() { MaxDegreeOfParallelism = Campaign.Size(2, 3) };
-
     private static readonly string? Chosen = Environment.GetEnvironmentVariable("KVORUM_SCENES");
 
     /// <summary>A use that the newest release broke no longer differs from it, so the older ones get samples.</summary>
@@ -48,20 +45,34 @@ public sealed class ComparisonTests
             .Where(scene => Regex.IsMatch($"{scene}", Chosen ?? "")).ToList();
         Assert.NotEmpty(scenes);
 
+        // Scenes mostly wait, but an outage also uses all spare CPU time. So outages have a lane of their own.
         var found = new ConcurrentQueue<string>();
-        await Parallel.ForEachAsync(scenes.Index(), Lanes, async (numbered, _) =>
-        {
-            var clock = Stopwatch.StartNew();
-            await using var comparison = new SceneComparison(numbered.Item, old, @new, go);
-            var trialsMax = isWhole ? int.MaxValue : SampleTrials;
-            var differences = await comparison.RunAsync(trialsMax, new(Campaign.Seed + numbered.Index));
-            found.Enqueue(Describe(differences));
-            await Console.Error.WriteAsync(
-                $"{numbered.Item}: {clock.Elapsed.TotalSeconds:0} s. {Summarize(comparison)}\n{Describe(differences)}");
-        });
+        await Task.WhenAll(scenes.Index().GroupBy(numbered => numbered.Item.IsOutage).Select(lane =>
+            Parallel.ForEachAsync(
+                lane, new ParallelOptions { MaxDegreeOfParallelism = lane.Key ? 1 : Campaign.Size(sample: 1, full: 2) },
+                async (one, _) => found.Enqueue(await CompareAsync(one.Item, Campaign.Seed + one.Index)))));
 
         var report = string.Concat(found);
-        Assert.True(report.Length == 0, $"Worse than {release}, with KVORUM_TEST_SEED={Campaign.Seed}:\n{report}");
+        Assert.True(report.Length == 0, $"Compared with {release}, with KVORUM_TEST_SEED={Campaign.Seed}:\n{report}");
+
+        async Task<string> CompareAsync(Scene scene, int seed)
+        {
+            var clock = Stopwatch.StartNew();
+            await using var comparison = new SceneComparison(scene, old, @new, go);
+            string text;
+            try
+            {
+                text = Describe(await comparison.RunAsync(isWhole ? int.MaxValue : SampleTrials, new(seed)));
+            }
+            catch (ClusterStoryException e)
+            {
+                text = $"{e}\n"; // The other scenes go on.
+            }
+
+            var seconds = clock.Elapsed.TotalSeconds;
+            await Console.Error.WriteAsync($"{scene}: {seconds:0} s. {Summarize(comparison)}\n{text}");
+            return text;
+        }
     }
 
     private static string Summarize(SceneComparison comparison)

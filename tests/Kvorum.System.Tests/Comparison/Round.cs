@@ -45,8 +45,7 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
 
         Volatile.Write(ref _pausesEnded, Task.Delay(scene.SettledAfter + TrialTable.Spread + TrialTable.PauseMax));
         var starts = Task.WhenAll(_runs.Select(StartAsync));
-        var isOutage = ClusterStates.Outages.Contains(scene.State);
-        await WaitForReportsAsync(scene.SettledAfter + (isOutage ? FaultTime.Outage : FaultTime.BesideMajority));
+        await WaitForReportsAsync(scene.SettledAfter + (scene.IsOutage ? FaultTime.Outage : FaultTime.BesideMajority));
         await starts;
         if (scene.State.End is { } end)
         {

@@ -11,16 +11,21 @@ internal sealed record Scene(BadMember State, bool IsEtcd, bool HasUsers, bool I
     /// <summary>A node judges its own state after 5 s.</summary>
     public TimeSpan SettledAfter => TimeSpan.FromSeconds(IsHealthy ? 0 : 7);
 
-    public bool HasEveryCall => IsHealthy || (ClusterStates.Outages.Contains(State) && !IsEtcd);
+    public bool IsOutage => ClusterStates.Outages.Contains(State);
 
-    /// <summary>Every scene, the slowest first. The seed varies those beside a healthy majority.</summary>
+    public bool HasEveryCall => IsHealthy || (IsOutage && !IsEtcd);
+
+    public bool HasEveryPause => IsHealthy && !HasUsers;
+
+    /// <summary>Every scene. The seed varies those beside a healthy majority.</summary>
     public static Scene[] All(Random random) =>
     [
-        .. from state in (BadMember[])[.. ClusterStates.Outages, ClusterStates.Healthy]
+        .. from isEtcd in (bool[])[false, true]
+           from hasUsers in (bool[])[false, true]
+           select new Scene(ClusterStates.Healthy, isEtcd, hasUsers, IsCompacted: !hasUsers),
+        .. from state in ClusterStates.Outages
            from isVaried in (bool[])[false, true]
            select new Scene(state, IsEtcd: false, HasUsers: isVaried, IsCompacted: isVaried),
-        new(ClusterStates.Healthy, IsEtcd: true, HasUsers: false, IsCompacted: true),
-        new(ClusterStates.Healthy, IsEtcd: true, HasUsers: true, IsCompacted: false),
         .. ClusterStates.OfEtcd.Select(state => new Scene(state, IsEtcd: true, HasUsers: false, IsCompacted: true)),
         .. ClusterStates.BesideMajority.Select(state => Vary(state, random)),
     ];

@@ -41,8 +41,7 @@ internal sealed record Pause(int Seconds, bool OfResponses);
 
 /// <summary>One call by a client of its own.</summary>
 /// <param name="DeadlineSeconds">0 for none.</param>
-/// <param name="IsLate">Whether it starts when the cluster's state has settled, instead of before that.</param>
-internal sealed record Trial(ClientKind Client, Route Route, string Call, int DeadlineSeconds, bool IsLate)
+internal sealed record Trial(ClientKind Client, Route Route, string Call, int DeadlineSeconds)
 {
     /// <summary>From the start of the cluster's state. A repetition keeps it.</summary>
     public TimeSpan StartsAfter { get; init; }

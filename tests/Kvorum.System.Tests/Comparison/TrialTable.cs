@@ -5,8 +5,8 @@ internal static class TrialTable
 {
     public const int PatientSeconds = 30;
 
-    /// <summary>In a fault, the seed chooses this many of the trials with a pause or a large result.</summary>
-    private const int HinderedInFault = 120;
+    /// <summary>How many trials with a pause or a large result the seed chooses, unless the scene has all.</summary>
+    private const int HinderedChosen = 120;
 
     private static readonly string[] SizedCalls = ["Range", "LocalRange", "Txn", "PastWatch"];
 
@@ -33,20 +33,21 @@ internal static class TrialTable
                from route in Enum.GetValues<Route>()
                from call in calls[client]
                from deadline in Deadlines
-               from isLate in scene.IsHealthy ? [false] : (bool[])[false, true]
-               from trial in VariantsOf(new Trial(client, route, call, deadline, isLate))
+               from trial in VariantsOf(new Trial(client, route, call, deadline))
                where IsPossible(scene, trial)
                select trial,
         ];
         random.Shuffle(all);
         var hindered = all.ToLookup(trial => trial is not { Pause: null, Size: ResultSize.Small });
-        Trial[] chosen = scene.IsHealthy ? all : [.. hindered[false], .. hindered[true].Take(HinderedInFault)];
+        Trial[] chosen = scene.HasEveryPause ? all : [.. hindered[false], .. hindered[true].Take(HinderedChosen)];
         random.Shuffle(chosen);
-        return [.. chosen.Select(trial => trial with { StartsAfter = StartOf(scene, trial, random.NextDouble()) })];
+        return [.. chosen.Select(trial => trial with { StartsAfter = StartOf(scene, random) })];
     }
 
-    private static TimeSpan StartOf(Scene scene, Trial trial, double share) =>
-        scene.IsHealthy || trial.IsLate ? scene.SettledAfter + (share * Spread) : share * scene.SettledAfter;
+    /// <summary>Half of the trials start before the state has settled, and half after that.</summary>
+    private static TimeSpan StartOf(Scene scene, Random random) => scene.IsHealthy || random.Next(2) == 0
+        ? scene.SettledAfter + (random.NextDouble() * Spread)
+        : random.NextDouble() * scene.SettledAfter;
 
     private static IEnumerable<Trial> VariantsOf(Trial plain) => !CommonCalls.Contains(plain.Call) ? [plain] :
         from past in Enum.GetValues<ClientPast>()
