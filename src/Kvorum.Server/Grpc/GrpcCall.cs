@@ -74,6 +74,8 @@ internal sealed class GrpcCall : ClientRequest
 
     public bool HasLeader => _context.Status.Leader is not null;
 
+    public bool IsNodeJoining => _context.Gate.IsJoining;
+
     /// <summary>Fires when the client disconnects or cancels, or when the server ends a long-running call.</summary>
     public override CancellationToken Cancel => _end?.Token ?? Http.RequestAborted;
 

@@ -74,6 +74,25 @@ public sealed class JoiningTests
         Assert.Equal(isReleased, waiting.IsCompletedSuccessfully);
     }
 
+    /// <summary>etcd's Go client gives up a single renewal after exactly that text.</summary>
+    [Theory]
+    [InlineData(false, "", false)]
+    [InlineData(true, "", true)]
+    [InlineData(false, "other client", true)]
+    [InlineData(false, "requires the missing leader", true)]
+    public void A_Go_renewal_is_not_told_no_leader_by_a_joining_node(bool hasJoined, string kind, bool isTold)
+    {
+        _node.Status = Behind with { Leader = null, HasJoined = hasJoined };
+        using var context = FakeKvorum.Context(_node, time: _time);
+        using var call = NewCall(context, deadline: null, kind);
+        var renewal = GrpcMethod.Stream<V3.LeaseKeepAliveRequest, V3.LeaseKeepAliveResponse>(
+            "etcdserverpb.Lease", "LeaseKeepAlive", V3.LeaseKeepAliveRequest.Parser, (_, _, _) => Task.CompletedTask);
+
+        var (_, detail) = EtcdErrors.StatusOf(new NoLeaderException(), renewal, call);
+
+        Assert.Equal(isTold, detail == EtcdErrors.NoLeaderText);
+    }
+
     [Fact]
     public async Task A_write_waits_for_a_late_quorum_without_a_second_attempt()
     {
