@@ -202,7 +202,10 @@ step_system() {
   run_campaigns Kvorum.System.Tests
 }
 
-step_comparison() { run_tests Kvorum.System.Tests --filter-class '*.ComparisonTests' --ignore-exit-code 8; }
+# A native program starts seconds before a release's, so calls would meet the two in different states.
+step_comparison() {
+  KVORUM_PROGRAM='' run_tests Kvorum.System.Tests --filter-class '*.ComparisonTests' --ignore-exit-code 8
+}
 
 step_packages() {
   tune_jit

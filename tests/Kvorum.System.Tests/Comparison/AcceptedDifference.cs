@@ -21,6 +21,7 @@ internal sealed record AcceptedDifference(string Row, string Reason, Func<Differ
             "make Go calls without a deadline beside a detached member",
             "0.6 and 0.7 conflict. The short wait of 0.7 failed these calls while a cluster was starting.",
             d => d is { Release: "0.7", Subject: Subject.Server, IsDelay: true, Part: Report.Call }
+                && d.Scene is { IsHealthy: false, IsOutage: false }
                 && d.Trial is { IsGo: true, DeadlineSeconds: 0 }
                 && (RepeatedByGo.Contains(d.Trial.Call) || d.Trial.Call is "Mutex")),
     ];

@@ -123,7 +123,7 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
 
     private async Task StartAsync(Run run)
     {
-        await Task.Delay(run.Trial.StartsAfter);
+        await Task.Delay(new TimeSpan(Math.Max(0, (run.Trial.StartsAfter + run.Trial.Shift).Ticks)));
         if (run.Trial.Size is ResultSize.LargeOnThinLink)
         {
             Array.ForEach(run.Links, link => link.BytesPerSecond = LargeBytes);

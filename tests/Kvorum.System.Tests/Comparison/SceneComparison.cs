@@ -9,8 +9,14 @@ internal sealed class SceneComparison : IAsyncDisposable
     /// <summary>The most trials that run at once on a side.</summary>
     private const int RoundTrials = 400;
 
-    /// <summary>A suspected difference runs again in so many rounds, with so many clients in each.</summary>
+    /// <summary>A suspected difference runs again in so many rounds.</summary>
     private const int Repeats = 3;
+
+    /// <summary>
+    /// In each of those rounds, it starts at these distances from its own time. The two sides never reach a state at
+    /// quite the same moment, so a difference at one moment alone shows nothing.
+    /// </summary>
+    private static readonly TimeSpan[] Shifts = [TimeSpan.FromSeconds(-1), TimeSpan.Zero, TimeSpan.FromSeconds(1)];
 
     private readonly Scene _scene;
     private readonly string _release;
@@ -35,6 +41,11 @@ internal sealed class SceneComparison : IAsyncDisposable
             _clients[ClientKind.Go] = go;
             _clients[ClientKind.GoWithOneAttempt] = go;
             _clients[ClientKind.GoRequiringLeader] = go;
+        }
+
+        // python3-etcd3 sends no token without TLS.
+        if (scene is { IsEtcd: false, HasUsers: false })
+        {
             _clients[ClientKind.Python] = ClientProgram.OfPython();
         }
     }
@@ -101,12 +112,13 @@ internal sealed class SceneComparison : IAsyncDisposable
     private async Task<List<Difference>> KeepRepeatedAsync(List<Difference> suspects)
     {
         List<Difference> pairs = [];
-        foreach (var trials in suspects.Select(one => one.Trial).Distinct().Chunk(RoundTrials / Repeats))
+        foreach (var trials in suspects.Select(one => one.Trial).Distinct().Chunk(RoundTrials / Shifts.Length))
         {
-            pairs.AddRange(await CompareAsync([.. Enumerable.Repeat(trials, Repeats).SelectMany(same => same)]));
+            var shifted = trials.SelectMany(trial => Shifts.Select(shift => trial with { Shift = shift }));
+            pairs.AddRange(await CompareAsync([.. shifted]));
         }
 
-        var repeats = pairs.ToLookup(pair => (pair.Subject, pair.Trial, pair.Part));
+        var repeats = pairs.ToLookup(pair => (pair.Subject, Trial: pair.Trial with { Shift = default }, pair.Part));
         return suspects.FindAll(suspect => repeats[(suspect.Subject, suspect.Trial, suspect.Part)] is var same
             && same.All(one => same.All(other => one.New.IsWorseThan(other.Old)) && !AcceptedDifference.Covers(one)));
     }

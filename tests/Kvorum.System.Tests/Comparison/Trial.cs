@@ -43,8 +43,11 @@ internal sealed record Pause(int Seconds, bool OfResponses);
 /// <param name="DeadlineSeconds">0 for none.</param>
 internal sealed record Trial(ClientKind Client, Route Route, string Call, int DeadlineSeconds)
 {
-    /// <summary>From the start of the cluster's state. A repetition keeps it.</summary>
+    /// <summary>From the start of the cluster's state.</summary>
     public TimeSpan StartsAfter { get; init; }
+
+    /// <summary>How much later a repetition starts; negative if earlier.</summary>
+    public TimeSpan Shift { get; init; }
 
     public ClientPast Past { get; init; }
 

@@ -66,12 +66,11 @@ def run(order, clients, output):
     db = None
     try:
         timeout = order["DeadlineMs"] / 1000 or None
-        login = {"user": order["User"], "password": order["Password"]}
-        db = etcd3.client(url.hostname, url.port, timeout=timeout, grpc_options=NO_PROXY, **login)
+        db = etcd3.client(url.hostname, url.port, timeout=timeout, grpc_options=NO_PROXY)
         clients.append(db)
         CALLS[order["Call"]](db, order)
     except Exception as error:
-        outcome.update(Class=classify(error, order["Call"]) if db else NO_EFFECT, Error=repr(error))
+        outcome.update(Class=classify(error, order["Call"]) if db else NO_EFFECT, Error=" ".join(repr(error).split()))
     with output:
         print(json.dumps(outcome), flush=True)
     if db:
