@@ -277,6 +277,9 @@ public sealed record NodeStatus
     /// <summary>The leader's id; null while no leader is known.</summary>
     public required ulong? Leader { get; init; }
 
+    /// <summary>Whether this node has known a leader at any time since it started.</summary>
+    internal bool HasHadLeader { get; init; }
+
     /// <summary>Whether this node has led, or has applied a leader's read index, since it started.</summary>
     internal bool HasJoined { get; init; }
 

@@ -68,6 +68,7 @@ internal sealed class StatusPublisher
             Role = (NodeRole)raft.Role,
             Term = raft.Term.Value,
             Leader = raft.Leader?.Value,
+            HasHadLeader = Current.HasHadLeader || raft.Leader is not null,
             CommitIndex = raft.CommitIndex.Value,
             AppliedIndex = state.Index.Value,
             LastLogIndex = raft.LastEntry.Index.Value,

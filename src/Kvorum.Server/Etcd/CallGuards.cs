@@ -101,12 +101,14 @@ internal sealed class CallGuards(ServerContext context)
 
     /// <summary>
     /// A node that merely has had no leader ends only the watches of etcd's Go client, which is known to resume them.
-    /// It first gives them time to replay its history.
+    /// It first gives them time to replay its history. Once it has heard a leader it keeps them, because a watch that
+    /// has no other member could only resume here, by when its revision may be compacted.
     /// </summary>
     private bool IsReferred(Guard guard, Detachment detachment) => detachment switch
     {
         Detachment.None => false,
         Detachment.NoLeaderSinceStart => _ticks - guard.StartTick >= LeaderlessTimeoutsMax
+            && !context.Status.HasHadLeader
             && guard.Call is { Referral.Method.IsWatch: true, IsGoClient: true, RequiresLeader: false },
         _ => guard.Call.Referral is not null,
     };

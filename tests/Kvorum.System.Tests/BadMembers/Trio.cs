@@ -19,6 +19,9 @@ internal sealed class Trio : IAsyncDisposable
 
     public const string History = "present";
 
+    /// <summary>A start has one thread, which hundreds of retrying clients can leave little time.</summary>
+    private static readonly TimeSpan StartTimeMax = 10 * Wait.Usual;
+
     private readonly HttpClient _http = new() { Timeout = Wait.Usual };
 
     /// <summary>Counts the connections to a member that is down, and so cannot count calls.</summary>
@@ -188,12 +191,17 @@ internal sealed class Trio : IAsyncDisposable
     }
 
     /// <summary>It asks the port and not the log, which differs between versions.</summary>
-    private static Task ListensAsync(Member member) =>
-        Deployment.EventuallyAsync(() => $"{member.Name} to listen", async () =>
+    private static Task ListensAsync(Member member)
+    {
+        return Wait.UntilAsync($"{member.Name} to listen", StartTimeMax, AcceptsAsync, TimeSpan.FromMilliseconds(100));
+
+        async Task<bool> AcceptsAsync()
         {
+            Assert.True(member.IsRunning, $"{member.Name} has exited.");
             using var socket = new TcpClient();
             return await Record.ExceptionAsync(() => socket.ConnectAsync(IPAddress.Loopback, member.Port)) is null;
-        });
+        }
+    }
 
     private T Keep<T>(T open)
         where T : IDisposable
