@@ -30,6 +30,7 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
     private long _patienceTicks;
     private Impairment _logged;
     private LogIndex _leaderCommit;
+    private bool _knowsLeaderCommit;
     private long _now;
     private long _since;
     private long _largeEntryAt = long.MinValue / 2;
@@ -96,6 +97,7 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
             InstallSnapshot install => install.Snapshot.LastIncluded.Index,
             _ => LogIndex.Zero,
         });
+        _knowsLeaderCommit |= message is AppendEntries or ReadIndexReply { Accepted: true } or InstallSnapshot;
         foreach (ref readonly var entry in message is AppendEntries sent ? sent.Entries.Span : default)
         {
             _largeEntryAt = entry.Payload.Length >= LinkWindow.BytesMin ? _now : _largeEntryAt;
@@ -140,7 +142,7 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
         Impairment = _impairment,
         ImpairmentAge = _impairment is Impairment.None ? TimeSpan.Zero : TimeOf(_now - _since),
         IsRefusing = _isRefusing,
-        KnowsLeaderCommit = _leaderCommit > LogIndex.Zero,
+        KnowsLeaderCommit = _knowsLeaderCommit,
         SyncAge = TimeOf(_syncTicks),
         ApplyAge = TimeOf(_applyTicks),
         BehindAge = TimeOf(_behindTicks),

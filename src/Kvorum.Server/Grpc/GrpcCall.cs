@@ -93,7 +93,8 @@ internal sealed class GrpcCall : ClientRequest
     public Task ReferIfDetachedAsync(bool needsLeader) =>
         needsLeader && Referral is var (rules, method) ? rules.CheckLeaderAsync(method, this) : Task.CompletedTask;
 
-    public override Task WaitForJoinAsync() => Referral is not var (rules, method) ? Task.CompletedTask
+    public override Task WaitForJoinAsync() =>
+        Referral is not var (rules, method) || method.IsForOperators ? Task.CompletedTask
         : HasLeader ? rules.CheckLeaderAsync(method, this)
         : rules.WaitForJoinAsync(method, this);
 

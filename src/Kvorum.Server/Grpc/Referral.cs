@@ -100,14 +100,15 @@ internal sealed class Referral(ServerContext context)
     private static bool Retries(GrpcCall call) =>
         call.IsKvorumClient || (call.IsGoClient && (!call.RequiresLeader || call.HasLeader));
 
-    /// <summary>The calls that need a leader, and that etcd's Go client repeats (client/v3/retry.go).</summary>
-    private static bool IsRepeatable(GrpcMethod method) => method.Name is "Range" or "LeaseGrant" or "LeaseRevoke"
+    /// <summary>Besides Range, the calls that need a leader and that etcd's Go client repeats (retry.go).</summary>
+    private static bool IsRepeatable(GrpcMethod method) => method.Name is "LeaseGrant" or "LeaseRevoke"
         or "LeaseTimeToLive" or "LeaseLeases" or "MemberList" or "Alarm" or "UserGet" or "UserList" or "RoleGet"
         or "RoleList";
 
     private bool IsReferred(GrpcMethod method, GrpcCall call, Detachment detachment)
     {
         var servesLocalReads = Gate is { IsBlank: false, IsOutdated: false, IsAuthKnown: true };
+        var countsWatches = call.IsGoClient || (call.IsKvorumClient && Gate.Status.HasHadLeader);
 
         // A client that hears "authentication is not enabled" would call a rival cluster without a token too.
         var servesLogins = Gate.LoggedAuth is { IsEnabled: true }
@@ -119,7 +120,7 @@ internal sealed class Referral(ServerContext context)
             "Authenticate" when servesLogins => false,
             _ when detachment is not Detachment.NoLeaderSinceStart => true,
             "Range" or "RangeStream" or "Txn" when servesLocalReads => false,
-            "Watch" when call.IsGoClient && (servesLocalReads || call.RequiresLeader) =>
+            "Watch" when countsWatches && (servesLocalReads || call.RequiresLeader) =>
                 _connections.CountWatch(call.Memory.Connection),
             _ => Retries(call),
         };
@@ -134,8 +135,10 @@ internal sealed class Referral(ServerContext context)
 
     private Task WaitOrReferAsync(GrpcMethod method, GrpcCall call)
     {
+        // A call that requires a leader does not mean to outlast the cluster's start.
+        var isRepeatable = method.Name is "Range" || (IsRepeatable(method) && !call.RequiresLeader);
         var wait = call.IsGoClient && !method.IsStreaming && !Gate.IsSuspended
-            ? WaitOf(call.ClientTimeout, IsRepeatable(method), context.Options)
+            ? WaitOf(call.ClientTimeout, isRepeatable, context.Options)
             : ShortWait;
         return WaitOrReferAsync(call, wait, () => Gate.Detachment is not Detachment.None);
     }

@@ -147,7 +147,7 @@ internal sealed class RequestGate
     /// </summary>
     public Detachment Detachment => _isSuspended ? Detachment.Paused
         : Status is not { HasJoined: false, KnowsLeaderCommit: false } status ? Detachment.None
-        : _hasRival && status.Leader is null ? Detachment.BesideRival
+        : _hasRival && status is { HasHadLeader: false, Leader: null } ? Detachment.BesideRival
         : IsOverdue ? Detachment.NoLeaderSinceStart
         : Detachment.None;
 
@@ -156,7 +156,7 @@ internal sealed class RequestGate
     /// other impairment does.
     /// </summary>
     public bool IsJoining => Status is { HasJoined: false, Impairment: Impairment.None or Impairment.ApplyStalled }
-        && !_isSuspended && _closedBecause is null;
+        and { Role: not NodeRole.Stopped } && !_isSuspended && _closedBecause is null;
 
     /// <summary>Whether the node has not joined its cluster within <see cref="DetachedAfter"/> of its start.</summary>
     public bool IsOverdue =>

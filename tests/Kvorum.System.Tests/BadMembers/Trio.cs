@@ -77,13 +77,16 @@ internal sealed class Trio : IAsyncDisposable
         return FormAsync();
     }
 
-    public Task HasVotersAsync(int count) => Deployment.EventuallyAsync(() => $"{count} voters", async () =>
+    public async Task HasVotersAsync(int count)
     {
-        await ListensAsync(Bad);
-        using var response = await _http.GetAsync(new Uri($"{Bad.ClientUrl}/v1/members"));
-        var members = JsonNode.Parse(await response.Content.ReadAsStringAsync())?["members"]?.AsArray() ?? [];
-        return members.Count(one => $"{one!["kind"]} {one["mayVote"]}" is "voter true") == count;
-    });
+        await Task.WhenAll(All[..count].Select(ListensAsync));
+        await Deployment.EventuallyAsync(() => $"{count} voters", async () =>
+        {
+            using var response = await _http.GetAsync(new Uri($"{Bad.ClientUrl}/v1/members"));
+            var members = JsonNode.Parse(await response.Content.ReadAsStringAsync())?["members"]?.AsArray() ?? [];
+            return members.Count(one => $"{one!["kind"]} {one["mayVote"]}" is "voter true") == count;
+        });
+    }
 
     /// <summary>Enables authentication if the setup has it, and lets a healthy member lead.</summary>
     public async Task BeginAsync()

@@ -20,10 +20,32 @@ internal sealed record AcceptedDifference(string Row, string Reason, Func<Differ
         new(
             "make Go calls without a deadline beside a detached member",
             "0.6 and 0.7 conflict. The short wait of 0.7 failed these calls while a cluster was starting.",
-            d => d is { Release: "0.7", Subject: Subject.Server, IsDelay: true, Part: Report.Call }
-                && d.Scene is { IsHealthy: false, IsOutage: false }
-                && d.Trial is { IsGo: true, DeadlineSeconds: 0 }
+            d => d is { Release: "0.7", Subject: Subject.Server, Part: Report.Call, Scene.IsHealthy: false }
+                && d is { IsDelay: true, Scene.IsOutage: false }
+                    or { Old.Class: OutcomeClass.NoEffect, New.Error: Outcome.NoEnd }
+                && d.Trial is { Client: ClientKind.Go or ClientKind.GoWithOneAttempt, DeadlineSeconds: 0 }
                 && (RepeatedByGo.Contains(d.Trial.Call) || d.Trial.Call is "Mutex")),
+        new(
+            "limit a Go client to one attempt",
+            "A joining node cannot tell it from a client that needs the rest of its deadline for another member.",
+            d => d is { Subject: Subject.Server, Part: Report.Call, Scene.IsHealthy: false }
+                && d is { Trial: { Client: ClientKind.GoWithOneAttempt, DeadlineSeconds: > 0 } }
+                && d is { Old.Class: OutcomeClass.Right, New.Class: OutcomeClass.NoEffect }
+                && d.Old.Time.TotalSeconds >= 0.9 * d.Trial.DeadlineSeconds),
+        new(
+            "open a watch on a detached node that is your only endpoint",
+            "The node cannot tell it from a watch that has another member, or is behind a balancer.",
+            d => d is { Subject: Subject.Server, Part: Report.Call, IsDelay: true }
+                && d.Trial is { Call: "Watch" or "PastWatch", Route: Route.OneEndpoint }
+                && d.Scene.State.Name is "restarted and unable to catch up"),
+        new(
+            "match `no leader` after a Go client's write in a node's first 5 s",
+            "The node cannot tell it from a client that has another member. A delay is better than a failure.",
+            d => d is { Subject: Subject.Server, Part: Report.Call, New.Class: not OutcomeClass.Wrong }
+                && d.Trial is { IsGo: true, Client: not ClientKind.GoRequiringLeader }
+                && (d.Trial.Route is Route.OneEndpoint || d.Scene.IsOutage)
+                && d.Scene.State.Name is not ("healthy" or "lone survivor" or "cut off")
+                && d.Old.Error is "etcdserver: no leader"),
     ];
 
     public static AcceptedDifference? Find(Difference difference) => Array.Find(All, one => one.Matches(difference));
