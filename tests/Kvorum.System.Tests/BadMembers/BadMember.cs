@@ -33,6 +33,9 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
     /// <summary>The exception: no server can keep etcd's Go client from failing on this member.</summary>
     public bool FailsGoClients { get; init; }
 
+    /// <summary>The exception: <c>etcdctl watch</c> requires a leader, and is told that this member has none.</summary>
+    public bool FailsGoWatches { get; init; }
+
     private static BadMember[] Down =>
     [
         new("killed", t => Task.Run(t.Bad.Process.Kill)) { IsDown = true, End = t => t.StartBadAsync() },
@@ -59,7 +62,13 @@ internal sealed record BadMember(string Name, Func<Trio, Task> Make)
 
         WithoutPeers,
         WithoutPeers with { Name = "restarted without its peers, behind a balancer", IsBehindBalancer = true },
-        WithoutPeers with { Name = "just started without its peers", IsBrief = true, Settle = _ => Task.CompletedTask },
+        WithoutPeers with
+        {
+            Name = "just started without its peers",
+            IsBrief = true,
+            FailsGoWatches = true,
+            Settle = _ => Task.CompletedTask,
+        },
         WithoutEntries,
         WithoutEntries with { Name = "restarted and unable to catch up, behind a balancer", IsBehindBalancer = true },
 

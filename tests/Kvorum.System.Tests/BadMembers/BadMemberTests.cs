@@ -96,7 +96,11 @@ public sealed class BadMemberTests
         });
         await UntilAskedAsync("local", "Range", async _ =>
             Assert.Equal(Trio.History, await application.GetAsync(Trio.HistoryKey, isLocal: true)));
-        await UntilAskedAsync("watch", "Watch", key => SeesChangeAsync(trio, key, application.Watch(key)));
+        if (!(row.FailsGoWatches && application.Name is "etcdctl"))
+        {
+            await UntilAskedAsync("watch", "Watch", key => SeesChangeAsync(trio, key, application.Watch(key)));
+        }
+
         await UntilAskedAsync("lock", "LeaseGrant|Txn", async name =>
         {
             _locks.Add((name, await application.LockAsync(name)));
