@@ -14,7 +14,7 @@ image:
   tag: latest
   # `Always`, `IfNotPresent` or `Never`. Empty: Kubernetes' default.
   pullPolicy: ""
-  # Names of Secrets with registry credentials. Empty: `global.imagePullSecrets`, unless `serviceAccountName` is set.
+  # Names of Secrets with registry credentials.
   pullSecrets: []
 
 # Other settings of `kvorum serve` by flag name, such as `{engine: rocksdb}`. Those that the chart sets are refused.

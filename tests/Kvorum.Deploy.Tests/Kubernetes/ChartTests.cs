@@ -60,36 +60,22 @@ public sealed class ChartTests
         Assert.Equal(manifests, await Chart.RenderAsync(values));
     }
 
-    [Theory]
-    [InlineData("""global.imagePullSecrets=["a",{"name":"b"},null,7,{}]""", "a b")]
-    [InlineData("""global.imagePullSecrets=["a"],image.pullSecrets=["own"]""", "own")]
-    [InlineData("""global.imagePullSecrets=["a"],serviceAccountName="own" """, "")]
-    [InlineData("""global.imagePullSecrets="a" """, "")]
-    [InlineData("global.imagePullSecrets=null", "")]
-    public async Task Global_pull_secrets_are_a_default_and_never_refused(string values, string expected)
-    {
-        var manifests = await Chart.RenderAsync($"--set-json={values.Trim()}");
-
-        var lists = manifests.Split("imagePullSecrets:\n").Skip(1).Select(rest => rest.Split('\n')
-            .TakeWhile(line => line.Contains("- name:", StringComparison.Ordinal)).Select(line => line.Split('"')[1]));
-        Assert.Equal(expected, lists.Select(names => string.Join(' ', names)).Distinct().SingleOrDefault(""));
-    }
-
     [Fact]
     public async Task The_notes_name_each_global_value_that_has_no_effect()
     {
         const string Values = "--set=global.storageClass=quick,global.imageRegistry=mirror,global.db.password=hidden";
+        const string Secrets = "--set=global.imagePullSecrets={a}";
         var (code, output) = await Chart.TryHelmAsync(
-            null, "install", "kvorum", Chart.Folder, "--dry-run=client", Values, "--set=global.imagePullSecrets={a}");
+            null, "install", "kvorum", Chart.Folder, "--dry-run=client", Values, Secrets);
 
         Assert.True(code == 0, output);
         var notes = output.Split("NOTES:")[1];
         Assert.Equal(
-            ["db", "imageRegistry", "storageClass"],
+            ["db", "imagePullSecrets", "imageRegistry", "storageClass"],
             notes.Split("ignores global.").Skip(1).Select(rest => rest.Split('.')[0]));
         Assert.Contains("It reads persistence.storageClass", notes, StringComparison.Ordinal);
         Assert.DoesNotContain("hidden", notes, StringComparison.Ordinal);
-        Assert.Equal(await Chart.RenderAsync(), await Chart.RenderAsync(Values));
+        Assert.Equal(await Chart.RenderAsync(), await Chart.RenderAsync(Values, Secrets));
     }
 
     [Fact]

@@ -143,7 +143,7 @@ securityContext:
   {{- $strict := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" }}
   {{- $_ := set $strict "seccompProfile" (dict "type" "RuntimeDefault") }}
   {{- mergeOverwrite $strict (.Values.podSecurityContext | default dict) | toYaml | nindent 2 }}
-{{- with .Values.image.pullSecrets | default (include "kvorum.globalPullSecrets" . | fromJsonArray) }}
+{{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
   - name: {{ toJson . }}
@@ -174,19 +174,4 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
-{{- end }}
-
-{{/*
-The names in global.imagePullSecrets, as JSON. A parent chart may give it any form, so none is refused. Empty with a
-serviceAccountName, because a pod that lists any secret loses those of its account.
-*/}}
-{{- define "kvorum.globalPullSecrets" -}}
-{{- $names := list }}
-{{- $given := get (.Values.global | default dict) "imagePullSecrets" }}
-{{- range ternary $given list (and (kindIs "slice" $given) (not .Values.serviceAccountName)) }}
-{{- $name := . }}
-{{- if kindIs "map" . }}{{ $name = .name }}{{ end }}
-{{- if and $name (kindIs "string" $name) }}{{ $names = append $names $name }}{{ end }}
-{{- end }}
-{{- uniq $names | toJson }}
 {{- end }}
