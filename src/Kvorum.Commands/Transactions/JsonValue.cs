@@ -129,7 +129,6 @@ internal sealed record JsonValue(
                 var members = new List<(string, JsonValue)>();
                 while (reader.Read() && reader.TokenType is not JsonTokenType.EndObject)
                 {
-                    RefuseExcess(json, reader.TokenStartIndex, members.Count);
                     var name = reader.GetString() ?? "";
                     reader.Read();
                     members.Add((name, Read(json, ref reader)));
@@ -140,7 +139,6 @@ internal sealed record JsonValue(
                 var items = new List<JsonValue>();
                 while (reader.Read() && reader.TokenType is not JsonTokenType.EndArray)
                 {
-                    RefuseExcess(json, reader.TokenStartIndex, items.Count);
                     items.Add(Read(json, ref reader));
                 }
 
@@ -149,14 +147,6 @@ internal sealed record JsonValue(
                 return value with { Text = reader.GetString() ?? "" };
             default:
                 return value with { Text = Encoding.UTF8.GetString(reader.ValueSpan) };
-        }
-    }
-
-    private static void RefuseExcess(byte[] json, long offset, int count)
-    {
-        if (count == TxnSyntax.ItemsMax)
-        {
-            throw SyntaxError(json, (int)offset, TxnSyntax.FewerItems, "more");
         }
     }
 

@@ -30,11 +30,27 @@ internal static class TxnCommand
                     """).ConfigureAwait(false);
             }
 
-            var plan = Read(await ValueInput.ReadAsync("-", cancel).ConfigureAwait(false));
-            var result = await cluster.CommitAsync(plan.ToTransaction(), cancel: cancel).ConfigureAwait(false);
+            var (plan, transaction) = Prepare(await ValueInput.ReadAsync("-", cancel).ConfigureAwait(false));
+            var result = await cluster.CommitAsync(transaction, cancel: cancel).ConfigureAwait(false);
             Print(parsed.Format(), result, result.Succeeded ? plan.Then : plan.Else);
             return ExitCode.Done;
         });
+    }
+
+    /// <summary>No count of operations is refused here, because etcd's --max-txn-ops has no upper bound.</summary>
+    private static (TxnPlan Plan, Transaction Transaction) Prepare(byte[] input)
+    {
+        try
+        {
+            var plan = Read(input);
+            return (plan, plan.ToTransaction());
+        }
+        catch (OutOfMemoryException)
+        {
+            throw new UsageException(
+                "stdin: the transaction has too many operations for this process's memory limit, and was not sent. "
+                + $"Split it: a Kvorum node accepts at most {Kv.CommandLimits.Ceiling.TxnOperations} in a branch.");
+        }
     }
 
     /// <summary>

@@ -5,14 +5,6 @@ namespace Kvorum.Commands.Transactions;
 /// <summary>Syntax errors and comparison operators, shared by the text and JSON transaction parsers.</summary>
 internal static class TxnSyntax
 {
-    /// <summary>
-    /// The most conditions, or operations of a branch, that a node can accept: the highest --max-txn-ops. The parsers
-    /// stop there, because a far longer list would exhaust the memory before a node could refuse it.
-    /// </summary>
-    public static readonly int ItemsMax = Kv.CommandLimits.Ceiling.TxnOperations;
-
-    public static readonly string FewerItems = $"at most {ItemsMax} conditions, and as many operations in a branch";
-
     /// <param name="before">The input up to the error.</param>
     /// <param name="hint">
     /// Extra text for the exception's message, which is shown for input from stdin. The interactive shell shows

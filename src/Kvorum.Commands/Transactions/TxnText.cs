@@ -43,7 +43,6 @@ internal sealed class TxnText
             SkipSpaces();
             if (!IsAtLineEnd)
             {
-                Expect(items.Count < TxnSyntax.ItemsMax, TxnSyntax.FewerItems);
                 items.Add(read());
                 SkipSpaces();
                 Expect(IsAtLineEnd, "the end of the line");

@@ -127,7 +127,7 @@ public sealed class TxnCommandTests(CommandFixture kvorum)
         await txn.FeedAsync(Encoding.UTF8.GetBytes(head + string.Concat(Enumerable.Repeat(item, 500_000)) + tail));
 
         Assert.Equal(2, await txn.WaitForExitAsync(Wait.Usual));
-        Assert.Contains("expected at most 65535", txn.Errors, StringComparison.Ordinal);
+        Assert.Contains("accepts at most 65535", txn.Errors, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -135,18 +135,11 @@ public sealed class TxnCommandTests(CommandFixture kvorum)
     [InlineData("\nget k\n\n", "del k\n", "")]
     [InlineData("", "mod(k) = 0\n", "\nget k")]
     [InlineData("{\"then\": [\n", "{\"put\": {\"key\": \"k\", \"value\": \"v\"}},\n", "]}")]
-    public void Reading_stops_at_the_first_item_that_no_node_accepts(string head, string item, string tail)
+    public void More_items_than_a_node_accepts_are_read_for_etcd(string head, string item, string tail)
     {
-        const int ItemsMax = 65_535;
-        var plan = Read(ItemsMax);
-        Assert.Contains(ItemsMax, (int[])[plan.If.Count, plan.Then.Count, plan.Else.Count]);
+        const int Items = 70_000;
+        var plan = TxnCommand.Read(Encoding.UTF8.GetBytes(head + string.Concat(Enumerable.Repeat(item, Items)) + tail));
 
-        var refusal = Assert.Throws<UsageException>(() => Read(ItemsMax + 9));
-        Assert.Contains(
-            $"line {head.AsSpan().Count('\n') + ItemsMax + 1}, column 1: expected at most 65535", refusal.Message,
-            StringComparison.Ordinal);
-
-        TxnPlan Read(int count) =>
-            TxnCommand.Read(Encoding.UTF8.GetBytes(head + string.Concat(Enumerable.Repeat(item, count)) + tail));
+        Assert.Contains(Items, (int[])[plan.If.Count, plan.Then.Count, plan.Else.Count]);
     }
 }
