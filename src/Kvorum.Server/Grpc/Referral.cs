@@ -77,8 +77,7 @@ internal sealed class Referral(ServerContext context)
             return Task.CompletedTask;
         }
 
-        var spare = call.ClientTimeout is { } deadline ? call.ClientTimeLeft - ReserveOf(deadline) : null;
-        return WaitOrReferAsync(call, spare < Gate.Timeout ? spare.Value : Gate.Timeout, () => Gate.IsJoining);
+        return WaitOrReferAsync(call, JoinWaitOf(call), () => Gate.IsJoining);
     }
 
     /// <summary>Asks the client for a new connection, if this node cannot serve and that is due.</summary>
@@ -137,10 +136,17 @@ internal sealed class Referral(ServerContext context)
     {
         // A call that requires a leader does not mean to outlast the cluster's start.
         var isRepeatable = method.Name is "Range" || (IsRepeatable(method) && !call.RequiresLeader);
-        var wait = call.IsGoClient && !method.IsStreaming && !Gate.IsSuspended
-            ? WaitOf(call.ClientTimeout, isRepeatable, context.Options)
-            : ShortWait;
+        var wait = !call.IsGoClient || method.IsStreaming || Gate.IsSuspended ? ShortWait
+            : Gate.Status.HasHadLeader ? JoinWaitOf(call)
+            : WaitOf(call.ClientTimeout, isRepeatable, context.Options);
         return WaitOrReferAsync(call, wait, () => Gate.Detachment is not Detachment.None);
+    }
+
+    /// <summary>Returns the request timeout, or less if the call would otherwise not keep its reserve.</summary>
+    private TimeSpan JoinWaitOf(GrpcCall call)
+    {
+        var spare = call.ClientTimeout is { } deadline ? call.ClientTimeLeft - ReserveOf(deadline) : null;
+        return spare < Gate.Timeout ? spare.Value : Gate.Timeout;
     }
 
     private async Task WaitOrReferAsync(GrpcCall call, TimeSpan wait, Func<bool> mustWait)

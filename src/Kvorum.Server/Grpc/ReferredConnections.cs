@@ -26,7 +26,7 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
     private readonly ConditionalWeakTable<OpenConnection, Referrals> _referrals = [];
 
     /// <summary>The connections that were recently closed for a watch, and whose clients have not returned.</summary>
-    private readonly List<(uint Source, long ClosedAt)> _left = [];
+    private readonly List<(uint Source, long ClosedAt, int Watches)> _left = [];
 
     private long? _closedAt;
 
@@ -45,9 +45,14 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
         lock (_lock)
         {
             var known = _referrals.GetValue(connection, static _ => new());
-            known.Watches = IsCounting(known) ? (known.Watches + 1) % (WatchesInARowMax + 1) : 1;
+            if (!IsCounting(known))
+            {
+                known.Watches = TakeEarlierCount(connection);
+                known.HasReturned = known.Watches > 0;
+            }
+
+            known.Watches = (known.Watches + 1) % (WatchesInARowMax + 1);
             known.WatchedAt = time.GetTimestamp();
-            known.HasReturned = known.Watches == 1 ? TakeForReturned(connection) : known.HasReturned;
             return known.Watches > 0;
         }
     }
@@ -62,7 +67,7 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
 
         lock (_lock)
         {
-            // A new connection counts from zero, so a client that has returned keeps this one until the count ends.
+            // A client that has returned probably has no other member, so it keeps this connection during the count.
             var known = _referrals.GetValue(connection, static _ => new());
             var isCounting = IsCounting(known);
             if (known.IsClosed || (isCounting ? known.HasReturned : time.GetElapsedTime(connection.OpenedAt) < AgeMin)
@@ -75,7 +80,7 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
             _closedAt = time.GetTimestamp();
             if (isCounting)
             {
-                _left.Add((connection.Source, _closedAt.Value));
+                _left.Add((connection.Source, _closedAt.Value, known.Watches));
             }
         }
 
@@ -85,18 +90,23 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
 
     private bool IsCounting(Referrals known) => known.Watches > 0 && time.GetElapsedTime(known.WatchedAt) < recent;
 
-    /// <summary>Behind a balancer all clients have one address, so each close explains only one return.</summary>
-    private bool TakeForReturned(OpenConnection connection)
+    /// <summary>
+    /// Returns the count of the closed connection that this one probably replaces, or 0. Behind a balancer all clients
+    /// have one address, so each close explains only one return.
+    /// </summary>
+    private int TakeEarlierCount(OpenConnection connection)
     {
         _left.RemoveAll(left => time.GetElapsedTime(left.ClosedAt) >= recent);
         var index = _left.FindIndex(left => left.Source == connection.Source && left.ClosedAt <= connection.OpenedAt
             && time.GetElapsedTime(left.ClosedAt, connection.OpenedAt) < ReturnTimeMax);
-        if (index >= 0)
+        if (index < 0)
         {
-            _left.RemoveAt(index);
+            return 0;
         }
 
-        return index >= 0;
+        var watches = _left[index].Watches;
+        _left.RemoveAt(index);
+        return watches;
     }
 
     private sealed class Referrals

@@ -146,7 +146,8 @@ internal sealed class RequestGate
     /// whether the others have one. Nor is a node that is catching up, which is impaired if that takes long.
     /// </summary>
     public Detachment Detachment => _isSuspended ? Detachment.Paused
-        : Status is not { HasJoined: false, KnowsLeaderCommit: false } status ? Detachment.None
+        : Status is not { HasJoined: false } status || (status.KnowsLeaderCommit && status.HasHadLeader)
+            ? Detachment.None
         : _hasRival && status is { HasHadLeader: false, Leader: null } ? Detachment.BesideRival
         : IsOverdue ? Detachment.NoLeaderSinceStart
         : Detachment.None;

@@ -15,7 +15,13 @@ public sealed class JoiningTests
 {
     private static readonly (string, string) Go = (ClientVersions.Header, "3.5");
     private static readonly NodeStatus Behind =
-        FakeKvorum.Leading with { Role = NodeRole.Follower, HasJoined = false, KnowsLeaderCommit = true };
+        FakeKvorum.Leading with
+        {
+            Role = NodeRole.Follower,
+            HasJoined = false,
+            HasHadLeader = true,
+            KnowsLeaderCommit = true,
+        };
 
     private readonly FakeTimeProvider _time = new();
     private readonly FakeKvorum _node = new() { Status = Behind };

@@ -49,7 +49,7 @@ public sealed class ReferralTests
     {
         var time = new TestClock();
         var status = FakeKvorum.Leading with { Leader = null, HasJoined = hasJoined };
-        var node = new FakeKvorum { Status = status with { KnowsLeaderCommit = isCatchingUp } };
+        var node = new FakeKvorum { Status = status with { KnowsLeaderCommit = true, HasHadLeader = isCatchingUp } };
         using var context = FakeKvorum.Context(node, time: time);
         context.Gate.SetRival(exists: hasJoined);
         time.Advance(TimeSpan.FromSeconds(seconds));
@@ -99,9 +99,7 @@ public sealed class ReferralTests
 
         Assert.Equal(Retry, await EtcdClient.FailureOfAsync(client.PutAsync(Put, Go)));
         Assert.Equal(Retry, await EtcdClient.FailureOfAsync(client.TxnAsync(new() { Success = { PutStep } }, Go)));
-
-        // The first watch closes its connection, and the count begins again on the next one.
-        for (var i = 0; i < 1 + ReferredConnections.WatchesInARowMax; i++)
+        for (var i = 0; i < ReferredConnections.WatchesInARowMax; i++)
         {
             using var referred = await client.WatchAsync(Go);
             await EndsResumablyAsync(referred);

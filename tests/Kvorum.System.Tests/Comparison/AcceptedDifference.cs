@@ -45,7 +45,9 @@ internal sealed record AcceptedDifference(string Row, string Reason, Func<Differ
                 && d.Trial is { IsGo: true, Client: not ClientKind.GoRequiringLeader }
                 && (d.Trial.Route is Route.OneEndpoint || d.Scene.IsOutage)
                 && d.Scene.State.Name is not ("healthy" or "lone survivor" or "cut off")
-                && d.Old.Error is "etcdserver: no leader"),
+                && d.Old.Error is "etcdserver: no leader"
+                && (d.New.Class is OutcomeClass.Right or OutcomeClass.NoEffect || d.New.Error is Outcome.NoEnd
+                    || d.New.Error.Contains("deadline", StringComparison.OrdinalIgnoreCase))),
     ];
 
     public static AcceptedDifference? Find(Difference difference) => Array.Find(All, one => one.Matches(difference));
