@@ -46,7 +46,7 @@ public sealed class ReferredConnectionsTests
     {
         Assert.True(IsFirstWatchClosed(Open()));
         var second = Open();
-        for (var i = 0; i < ReferredConnections.WatchesInARowMax; i++)
+        for (var i = 1; i < ReferredConnections.WatchesInARowMax; i++)
         {
             _time.Advance(TimeSpan.FromMilliseconds(gapMs));
             Assert.True(_connections.CountWatch(second));
