@@ -16,6 +16,7 @@ internal static class Shop
         {
             options.Name = $"shop-{settings.Shop}";
             options.DataPath = Path.Combine(settings.DataPath, options.Name);
+            options.HistoryBytesMax = 64 << 20; // Undo then reaches back through the last 64 MiB of changes.
             for (var shop = 1; shop <= ShopSettings.Shops; shop++)
             {
                 options.Members[$"shop-{shop}"] = settings.PeerUrl(shop);

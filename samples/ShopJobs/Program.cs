@@ -6,7 +6,11 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using ShopJobs;
 
 var builder = WebApplication.CreateBuilder(args);
-builder.AddKvorum(options => builder.Configuration.Bind("Kvorum", options));
+builder.AddKvorum(options =>
+{
+    options.HistoryBytesMax = 64 << 20; // Undo then reaches back through the last 64 MiB of changes.
+    builder.Configuration.Bind("Kvorum", options);
+});
 builder.Logging.AddFilter("Microsoft.Extensions.Diagnostics.HealthChecks", LogLevel.Error); // Not every probe.
 builder.Services.AddKvorumCache();
 builder.Services.AddKvorumDictionary<Delivery>("receipts");

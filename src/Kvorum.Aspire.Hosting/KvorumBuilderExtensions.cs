@@ -1,3 +1,4 @@
+using System.Globalization;
 using Aspire.Hosting.ApplicationModel;
 using Kvorum.Aspire.Hosting;
 using Microsoft.Extensions.DependencyInjection;
@@ -106,6 +107,7 @@ public static class KvorumBuilderExtensions
                 }
             })
             .WithEnvironment("KVORUM_LOG_OUTPUTS", "stdout") // The dashboard marks stderr lines as errors.
+            .WithEnvironment("KVORUM_LOCAL_NODES", cluster.Resource.Nodes.Count.ToString(CultureInfo.InvariantCulture))
             .WithHttpEndpoint(name: KvorumNodeResource.ClientEndpointName, isProxied: false)
             .WithEndpoint(name: KvorumNodeResource.PeerEndpointName, scheme: "tcp", isProxied: false)
             .WithUrlForEndpoint(KvorumNodeResource.ClientEndpointName, url => url.DisplayText = "Dashboard")

@@ -170,6 +170,11 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 
     public long FindCompaction(long bytes) => _engine.FindCompaction(bytes);
 
+    public long? FindCompactionKeeping(long bytes, long revisionMax) =>
+        ((IEngine)_engine).FindCompactionKeeping(bytes, revisionMax);
+
+    public void RequestShrink() => ((IEngine)_engine).RequestShrink();
+
     public void UseClusterVersion(int version) => _engine.UseClusterVersion(version);
 
     public bool TryGetNewest(ReadOnlySpan<byte> key, out Row row) => _engine.TryGetNewest(key, out row);

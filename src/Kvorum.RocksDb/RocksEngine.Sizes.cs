@@ -42,6 +42,14 @@ public sealed partial class RocksEngine
     /// </summary>
     private long _droppedBytes = long.MaxValue / 2;
 
+    private bool _isShrinkWanted;
+
+    /// <summary>
+    /// The progress of <see cref="IEngine.FindCompactionKeeping"/>: the work list's entries before <c>Next</c> stand for
+    /// <c>Bytes</c> of uncompressed history. That holds while the list starts at <c>From</c>.
+    /// </summary>
+    private (byte[]? From, byte[] Next, long Bytes) _search;
+
     public long DataBytes
     {
         get
@@ -69,7 +77,7 @@ public sealed partial class RocksEngine
         var isAtKey = cursor.Seek(_workStart);
         for (var entries = 0; isAtKey && entries < CountedRowsMax * EntriesPerRead && bytes > 0;)
         {
-            entries += ((Obsolete)cursor.Key[^1] & Obsolete.Sized) != 0 ? 1 : EntriesPerRead;
+            entries += CostOf(cursor);
             bytes -= WorkEntry.Bytes(_database, cursor, _database.NewestReads);
             revision = Keys.RevisionOf(cursor.Key).Main;
             isAtKey = cursor.MoveNext();
@@ -77,6 +85,38 @@ public sealed partial class RocksEngine
 
         return Math.Min(revision, Revision);
     }
+
+    long? IEngine.FindCompactionKeeping(long bytes, long revisionMax)
+    {
+        revisionMax = Math.Min(revisionMax, Revision);
+        var excess = (_isCounted ? _sizes.History : 0) - _compression.ToRawBytes(bytes);
+        var (next, freed) = _search.From == _workStart && _search.Bytes <= excess
+            ? (_search.Next, _search.Bytes)
+            : (_workStart, 0);
+        using var cursor = _database.Iterate(next, Keys.Plain(_generation, Table.Superseded + 1, []));
+        var isAtKey = cursor.Seek(next);
+        for (var entries = 0; isAtKey; isAtKey = cursor.MoveNext())
+        {
+            var revision = Keys.RevisionOf(cursor.Key).Main;
+            var entryBytes = WorkEntry.Bytes(_database, cursor, _database.NewestReads);
+            var isFound = revision > revisionMax + 1 || freed + entryBytes > excess;
+            if (isFound || entries >= CountedRowsMax)
+            {
+                _search = (_workStart, cursor.Key.ToArray(), freed);
+
+                // A tombstone is listed under the revision after its delete, among the rows of that revision. Stop two
+                // revisions earlier, so that a delete stays whole while any of its tombstones do.
+                return isFound ? Math.Clamp(revision - 2, 0, revisionMax) : null;
+            }
+
+            entries += CostOf(cursor);
+            freed += entryBytes;
+        }
+
+        return revisionMax;
+    }
+
+    void IEngine.RequestShrink() => Volatile.Write(ref _isShrinkWanted, true);
 
     internal void EnsureFreeSpace(long needed)
     {
@@ -89,6 +129,8 @@ public sealed partial class RocksEngine
                 $"'{_path}' has {free >> 20} MiB free; its next files may need {needed >> 20} MiB.", noSpace);
         }
     }
+
+    private static int CostOf(Iterator entry) => ((Obsolete)entry.Key[^1] & Obsolete.Sized) != 0 ? 1 : EntriesPerRead;
 
     private void StoreSizes(Batch batch)
     {
@@ -162,11 +204,13 @@ public sealed partial class RocksEngine
     /// size limit. That factor of 1.5 falls to 0.5 if the files are mostly garbage, which makes them cheap to compact,
     /// and to 1 if the disk is nearly full. If the live data exceeds the quota, a compaction starts whenever any
     /// history has been dropped, because such a store accepts no writes and cannot wait. A large number of tombstones
-    /// also triggers a compaction.
+    /// also triggers a compaction, and so does <see cref="IEngine.RequestShrink"/>.
     /// </summary>
     /// <param name="isDropping">Whether maintenance is about to drop more rows.</param>
     private bool IsReclaimDue(bool isDropping)
     {
+        var isShrinkWanted = !isDropping && Interlocked.Exchange(ref _isShrinkWanted, false);
+
         // Compact to remove tombstones only if the disk can hold a second copy of the data, because a running backup
         // may prevent the old files from being freed.
         if (!isDropping && _reclaimer.HasManyMarkers(_isCounted ? _sizes.Total : BytesUsed))
@@ -178,7 +222,7 @@ public sealed partial class RocksEngine
             }
         }
 
-        if (_droppedBytes == 0 || (!_isCounted && (isDropping || _reclaimAboveBytes == long.MaxValue)))
+        if ((_droppedBytes == 0 && !isShrinkWanted) || (!_isCounted && (isDropping || _reclaimAboveBytes == long.MaxValue)))
         {
             return false;
         }
@@ -188,8 +232,8 @@ public sealed partial class RocksEngine
         var weighted = DataBytes < used / 2 ? used * 2 : free < RequiredFreeBytes ? used : used / 3 * 2;
         var mayExceedQuota = !_isCounted || _compression.ToFileBytes(_sizes.Live) > _reclaimAboveBytes;
         var isDue = (mayExceedQuota && used > _reclaimAboveBytes)
-            || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
-                && weighted > Volatile.Read(ref _bytesGoal));
+            || (_isCounted && !_reclaimer.IsBusy && (isShrinkWanted
+                || (_droppedBytes >= _sizes.Total / 8 && weighted > Volatile.Read(ref _bytesGoal))));
 
         // A RocksDB compaction that fills the disk stops the node, so check that there is room for its output. Skip
         // this check until the rows have been counted, because the output's size is unknown before then.

@@ -78,6 +78,28 @@ public sealed class SpaceTests
     }
 
     [Fact]
+    public void A_few_large_rows_that_were_compacted_leave_the_disk_on_request()
+    {
+        using var directory = new TestDirectory();
+        var options = new RocksOptions { IsCompressed = false };
+        using var script = new EngineScript(RocksEngine.Open(directory.Path, options));
+        var engine = script.Engine;
+        engine.UseClusterVersion(ClusterVersion.Unattended);
+        script.Maintain();
+        Enumerable.Range(0, 16).ToList().ForEach(_ => script.Put("k", new string('v', Quota / 16)));
+        script.Publish();
+        engine.Flush();
+        script.Compact(script.Revision);
+        Assert.False(((RocksEngine)engine).IsMerging);
+        Assert.True(SpinWait.SpinUntil(() => engine.BytesUsed > Quota / 2, 60_000));
+
+        engine.RequestShrink();
+        script.Maintain();
+
+        Assert.True(SpinWait.SpinUntil(() => engine.BytesUsed < Quota / 4, 60_000));
+    }
+
+    [Fact]
     public void A_store_that_is_short_of_disk_space_frees_compacted_rows_as_soon_as_the_merge_fits()
     {
         using var directory = new TestDirectory();

@@ -50,12 +50,15 @@ public sealed class UpTests : IDisposable
     public async Task A_killed_node_is_reported_and_starts_again_with_the_printed_line()
     {
         var port = FreePorts.Block(30);
-        using var up = Up(port, "--output", "json");
+        using var up = Up(port, "--output", "json", "--history-bytes", "64MiB");
         await Wait.UntilAsync("the document", Wait.Usual, () => HasDocument(up));
         using var document = JsonDocument.Parse(up.Output);
         var leader = document.RootElement.GetProperty("nodes").EnumerateArray()
             .Single(node => node.GetProperty("role").GetString() == "leader");
         var pid = leader.GetProperty("pid").GetInt32();
+        Assert.Contains("KVORUM_LOCAL_NODES=3", (await File.ReadAllTextAsync($"/proc/{pid}/environ")).Split('\0'));
+        Assert.Contains(
+            "--history-bytes 67108864", leader.GetProperty("serve_line").GetString(), StringComparison.Ordinal);
 
         using (var process = System.Diagnostics.Process.GetProcessById(pid))
         {

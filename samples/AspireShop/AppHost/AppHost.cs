@@ -2,7 +2,8 @@ using Microsoft.Extensions.Configuration;
 
 var builder = DistributedApplication.CreateBuilder(args);
 
-var kv = builder.AddKvorum("kv", nodes: 3);
+// With this limit, undo reaches back through the last 64 MiB of changes.
+var kv = builder.AddKvorum("kv", nodes: 3).WithNodes(node => node.WithArgs("--history-bytes", "64MiB"));
 
 var orleans = builder.AddOrleans("shop")
     .WithServiceId("shop") // Grain state belongs to the service id, which is otherwise new in every run.

@@ -58,7 +58,8 @@ internal static class DoctorCommand
             Console.WriteLine();
         }
 
-        foreach (var line in ShortagesOf(checkup).Concat(DiskFindings.Outlook(checkup)))
+        foreach (var line in ShortagesOf(checkup).Concat(DiskFindings.Outlook(checkup))
+            .Concat(NotesOf(checkup).Select(note => $"{note}")))
         {
             Console.WriteLine(line);
         }
@@ -83,7 +84,17 @@ internal static class DoctorCommand
         ["answered"] = checkup.Responding.Select(node => node.Name).ToJson(),
         ["outlook"] = DiskFindings.Outlook(checkup).ToJson(),
         ["shortages"] = ShortagesOf(checkup).ToJson(),
+        ["notes"] = NotesOf(checkup).Select(note => new JsonObject
+        {
+            ["code"] = note.Code,
+            ["what"] = note.What,
+            ["to_do"] = note.ToDo,
+            ["nodes"] = note.Nodes.ToJson(),
+        }).ToJson(),
     });
+
+    private static IReadOnlyList<Note> NotesOf(Checkup checkup) =>
+        Notes.Of([.. checkup.Responding.Select(node => node.Now)]);
 
     /// <summary>
     /// Describes the resources that each node has recently run short of. These lines are only informational, and do not

@@ -144,6 +144,22 @@ internal static class StatusCommand
         var newest = view.Answered.OrderByDescending(node => (node.CompactedRevision, node.HistorySeconds)).First();
         var age = newest.HistorySeconds is { } seconds ? $", about {TimeText.Of(seconds)} ago" : "";
         Console.WriteLine($"History reaches back to revision {Plain(Math.Max(1, newest.CompactedRevision))}{age}.");
+        if (view.Answered.Where(node => node.HistoryBytesMax is not null)
+            .MinBy(node => (!node.LimitsHistory, node.HistoryBytesMax)) is { HistoryBytesMax: { } limit } limited)
+        {
+            Console.WriteLine(limited.LimitsHistory
+                ? $"History is limited to {SizeText.Of(limit)}, and takes {SizeText.Of(limited.HistoryBytes)}."
+                : $"The limit of {SizeText.Of(limit)} on history is inactive "
+                    + (limited.ClusterVersion < Kv.ClusterVersion.Unattended
+                        ? $"below cluster version {Kv.ClusterVersion.Unattended}."
+                        : "during a migration."));
+        }
+
+        foreach (var note in Notes.Of([.. view.Answered]))
+        {
+            Console.WriteLine(note);
+        }
+
         if (view.Answered.Any(node => node.Alarms.Count > 0))
         {
             Console.WriteLine("An alarm is active; 'kvorum doctor' tells what to do.");
@@ -233,6 +249,8 @@ internal static class StatusCommand
             json["db_bytes"] = report.EngineBytes;
             json["live_bytes"] = report.StoreBytes - report.HistoryBytes;
             json["history_bytes"] = report.HistoryBytes;
+            json["history_bytes_max"] = report.HistoryBytesMax;
+            json["limits_history"] = report.LimitsHistory;
             json["oldest_revision"] = Math.Max(1, report.CompactedRevision);
             json["history_seconds"] = report.HistorySeconds;
             json["alarms"] = report.Alarms.ToJson();
@@ -247,6 +265,8 @@ internal static class StatusCommand
             json.WithOptional("backup", report.Backup is null ? null : ServerJson.ToObject(report.Backup));
             json.WithOptional("archive", report.Archive is null ? null : ServerJson.ToObject(report.Archive));
             json["problems"] = (report.SelfCheck?.Problems ?? []).Select(problem => problem.Code).ToJson();
+            json["notes"] = Notes.Of([.. view.Answered]).Where(note => note.Nodes.Contains(report.Name))
+                .Select(note => note.Code).ToJson();
             json["pid"] = report.Pid;
             json["version"] = report.Version;
             json["cluster_version"] = report.ClusterVersion;

@@ -36,6 +36,9 @@ internal static class Amount
         _ => Bytes(text, 0, 1L << 50),
     };
 
+    public static long HistoryLimit(string text) => Quantity.Bytes(text) == 0 ? 0 : (long)Within(
+        Quantity.Bytes(text), 4 << 20, 1L << 50, "a size of at least 4MiB, such as 256MiB, or 0 for no limit");
+
     /// <summary>
     /// Parses a duration. A bare number means milliseconds, as in etcd, unless <paramref name="needsUnit"/> is set.
     /// </summary>

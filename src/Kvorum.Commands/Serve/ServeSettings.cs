@@ -205,6 +205,7 @@ internal sealed record ServeSettings
         return Server with
         {
             DataPath = path,
+            IsAloneInProcess = true,
             HasStableLeadership = Environment.GetEnvironmentVariable(StableLeadershipVariable) == "1",
             Engine = EngineChoice.Of(Engine, path, rocks),
             ClientTls = Server.ClientTls with { Versions = TlsMinVersion | TlsMaxVersion },

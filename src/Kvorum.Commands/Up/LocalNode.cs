@@ -51,6 +51,9 @@ internal sealed class LocalNode : IDisposable
     /// <summary>The URL of the node's Redis mirror; null for none.</summary>
     public string? MirrorUrl { get; private set; }
 
+    /// <summary>How many nodes run on this machine.</summary>
+    private int LocalNodes { get; set; } = 1;
+
     public int Pid { get; private set; }
 
     /// <summary>Completes when the process exits.</summary>
@@ -102,6 +105,7 @@ internal sealed class LocalNode : IDisposable
         {
             var members = string.Join(
                 ',', first.Union([node]).Select(member => $"{member.Name}={UrlText(member.PeerUrl)}"));
+            node.LocalNodes = nodes.Length;
             node.Command =
             [
                 .. ThisProgram(),
@@ -113,7 +117,7 @@ internal sealed class LocalNode : IDisposable
                 "--initial-cluster", members,
                 "--initial-cluster-token", cluster.Token,
                 .. access.ServeFlags,
-                .. LabFlags(settings.IsLab),
+                .. settings.NodeFlags,
                 .. engine is null || (settings.Engine is null && node.HasData) ? Array.Empty<string>()
                     : ["--engine", EngineChoice.NameOf(engine.Value)],
             ];
@@ -127,16 +131,18 @@ internal sealed class LocalNode : IDisposable
     /// name is invalid or the ports are in use.
     /// </summary>
     /// <param name="member">The client URL of the member to join through.</param>
-    public static LocalNode? PlanJoin(string dataDir, ClusterFile cluster, LocalAccess access, string name, Uri member)
+    public static LocalNode? PlanJoin(
+        UpSettings settings, ClusterFile cluster, LocalAccess access, string name, Uri member)
     {
         if (!int.TryParse(name.AsSpan(1), CultureInfo.InvariantCulture, out var number) || number is < 1 or > NodesMax)
         {
             return null;
         }
 
-        var node = At(dataDir, name, cluster.Port + (10 * (number - 1)), access.Scheme);
+        var node = At(settings.DataDir, name, cluster.Port + (10 * (number - 1)), access.Scheme);
+        node.LocalNodes = Math.Max(cluster.Nodes, number);
         node.Command = JoinCommand(
-            name, Path.GetFullPath(node.DataDir), node.ClientUrl.Port, UrlText(member), access, isLab: true);
+            name, Path.GetFullPath(node.DataDir), node.ClientUrl.Port, UrlText(member), access, settings);
         if (PortOwner.DescribeIfBusy(node.ClientUrl) is null && PortOwner.DescribeIfBusy(node.PeerUrl) is null)
         {
             return node;
@@ -159,11 +165,11 @@ internal sealed class LocalNode : IDisposable
     /// Returns the command line that starts one more node and joins it to the cluster. The new node's name and ports
     /// follow this node's, such as n4 after n3.
     /// </summary>
-    public string JoinLine(string memberUrl, LocalAccess access, bool isLab)
+    public string JoinLine(string memberUrl, LocalAccess access, UpSettings settings)
     {
         var name = $"n{int.Parse(Name.AsSpan(1), CultureInfo.InvariantCulture) + 1}";
         var directory = Path.Combine(Path.GetDirectoryName(Path.GetFullPath(DataDir)) ?? "", name);
-        return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, memberUrl, access, isLab));
+        return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, memberUrl, access, settings));
     }
 
     /// <summary>
@@ -192,6 +198,7 @@ internal sealed class LocalNode : IDisposable
             StandardErrorEncoding = Encoding.UTF8,
             UseShellExecute = false,
         };
+        start.Environment.TryAdd("KVORUM_LOCAL_NODES", $"{LocalNodes}");
         editEnvironment?.Invoke(start.Environment);
         var process = Process.Start(start) ?? throw new InvalidOperationException($"'{Command[0]}' did not start.");
         _process?.Dispose();
@@ -287,7 +294,7 @@ internal sealed class LocalNode : IDisposable
         Path.Combine(dataDir, $"{name}.log"));
 
     private static string[] JoinCommand(
-        string name, string dataDir, int port, string memberUrl, LocalAccess access, bool isLab) =>
+        string name, string dataDir, int port, string memberUrl, LocalAccess access, UpSettings settings) =>
     [
         .. ThisProgram(),
         "serve",
@@ -298,7 +305,7 @@ internal sealed class LocalNode : IDisposable
         "--join", memberUrl,
         .. access.JoinFlags,
         .. access.ServeFlags,
-        .. LabFlags(isLab),
+        .. settings.NodeFlags,
     ];
 
     /// <summary>

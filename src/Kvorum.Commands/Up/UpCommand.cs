@@ -41,6 +41,11 @@ internal static class UpCommand
             HelpName = "ENGINE",
         };
         engine.AcceptOnlyFromAmong(StorageEngine.Memory, EngineChoice.RocksDbName);
+        var history = new Option<string>("--history-bytes")
+        {
+            Description = "History beyond which the oldest is dropped, in this run. [default: 0, no limit]",
+            HelpName = "BYTES",
+        };
         var verbose = new Option<bool>("--verbose")
         {
             Description = "Also print the logs, more examples, and the commands that restart and add nodes.",
@@ -49,7 +54,7 @@ internal static class UpCommand
         var command = new Command(
             "up", "Run a cluster on this machine until Ctrl-C, one 'serve' process per node.")
         {
-            nodes, dataDir, port, lab, secure, engine, mirrors, verbose, output,
+            nodes, dataDir, port, lab, secure, engine, history, mirrors, verbose, output,
         };
         command.SetAction((parsed, _) =>
         {
@@ -63,12 +68,25 @@ internal static class UpCommand
                 parsed.GetRequiredValue(output))
             {
                 Engine = kind,
+                HistoryBytesMax = parsed.GetValue(history) is { } limit ? HistoryLimitOf(limit) : null,
                 IsVerbose = parsed.GetValue(verbose),
                 IsSecure = parsed.GetValue(secure),
                 HasMirrors = parsed.GetValue(mirrors),
             });
         });
         return command;
+    }
+
+    private static long HistoryLimitOf(string text)
+    {
+        try
+        {
+            return Amount.HistoryLimit(UserInputText.Clean(text));
+        }
+        catch (FormatException e)
+        {
+            throw new UsageException($"--history-bytes: expected {e.Message}, found {UserInputText.Quote(text)}");
+        }
     }
 
     private static string DataDirectoryOf(string text)

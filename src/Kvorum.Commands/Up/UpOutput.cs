@@ -222,7 +222,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     /// </summary>
     private string JoinLine(IReadOnlyList<LocalNode> nodes)
     {
-        var line = nodes[^1].JoinLine(LocalNode.UrlText(nodes[0].ClientUrl), access, settings.IsLab);
+        var line = nodes[^1].JoinLine(LocalNode.UrlText(nodes[0].ClientUrl), access, settings);
         return access is { NeedsLogin: true, PasswordPath: null }
             ? $"{line} --join-user root --join-password-file FILE"
             : line;

@@ -19,4 +19,14 @@ internal sealed record UpSettings(string DataDir, int? Nodes, int? Port, bool Is
     /// none.
     /// </summary>
     public EngineKind? Engine { get; init; }
+
+    /// <summary>The nodes' limit on history; null leaves it to their environment.</summary>
+    public long? HistoryBytesMax { get; init; }
+
+    /// <summary>The flags that every node gets from these options, whether it founds the cluster or joins it.</summary>
+    public IEnumerable<string> NodeFlags =>
+    [
+        .. LocalNode.LabFlags(IsLab),
+        .. HistoryBytesMax is { } bytes ? ["--history-bytes", $"{bytes}"] : Array.Empty<string>(),
+    ];
 }

@@ -50,6 +50,20 @@ public interface IEngine : IDisposable
     long FindCompaction(long bytes) => 0;
 
     /// <summary>
+    /// Returns a revision, up to <paramref name="revisionMax"/>, at which a compaction keeps <paramref name="bytes"/>
+    /// of history, and as little more as whole revisions allow. One call examines a limited number of rows. If they do
+    /// not suffice, it returns null, and the next call continues the search.
+    /// </summary>
+    long? FindCompactionKeeping(long bytes, long revisionMax) => 0;
+
+    /// <summary>
+    /// Asks the next maintenance to return the disk space of dropped rows, even if space is not short. Thread-safe.
+    /// </summary>
+    void RequestShrink()
+    {
+    }
+
+    /// <summary>
     /// Sets the value of <see cref="BytesUsed"/> above which maintenance reclaims unused space more aggressively.
     /// Thread-safe.
     /// </summary>

@@ -93,6 +93,9 @@ public sealed class MemoryEngine : IDeltaEngine
 
     public long FindCompaction(long bytes) => Math.Min(_store.FindCompaction(bytes), Revision);
 
+    long? IEngine.FindCompactionKeeping(long bytes, long revisionMax) =>
+        _store.FindCompactionKeeping(bytes, Math.Min(revisionMax, Revision));
+
     public void LimitWaste(long bytesUsed) => Volatile.Write(ref _bytesGoal, bytesUsed);
 
     public void Publish(LogIndex applied, long revision)

@@ -19,6 +19,9 @@ internal sealed class RowStore
     /// <summary>The maximum number of rows in the change queue that <see cref="FindCompaction"/> examines.</summary>
     private const int SearchedRowsMax = 262_144;
 
+    /// <summary>The same for <see cref="FindCompactionKeeping"/>, which can continue in its next call.</summary>
+    private const int SearchedPerSliceMax = 16_384;
+
     private readonly DeletedRanges _deleted = new();
 
     /// <summary>
@@ -26,6 +29,12 @@ internal sealed class RowStore
     /// row itself may still be in the queue.
     /// </summary>
     private long _trimmed;
+
+    /// <summary>
+    /// The progress of <see cref="FindCompactionKeeping"/>: the rows before <c>Next</c> have made <c>Bytes</c> obsolete.
+    /// That holds until a compaction moves <c>From</c>.
+    /// </summary>
+    private ((long Start, long Trimmed) From, long Next, long Bytes) _search;
 
     private (long Main, int Sub) _last;
     private bool _isLoading;
@@ -153,11 +162,40 @@ internal sealed class RowStore
         for (var position = Changes.Start; position < end && bytes > 0; position++)
         {
             var row = Changes[position];
-            bytes -= ChangeQueue.EntryBytes + (IsSuperseding(row) ? BytesObsoletedBy(row) : 0);
+            bytes -= HistoryBytesOf(row);
             revision = Rows.Head(row).Main + 1;
         }
 
         return revision;
+    }
+
+    /// <inheritdoc cref="IEngine.FindCompactionKeeping"/>
+    public long? FindCompactionKeeping(long bytes, long revisionMax)
+    {
+        var excess = HistoryBytes - bytes;
+        if (_search.From != (Changes.Start, _trimmed) || _search.Bytes > excess)
+        {
+            _search = ((Changes.Start, _trimmed), Changes.Start, 0);
+        }
+
+        for (var rows = 0; rows < SearchedPerSliceMax; rows++, Scanner.Steps++)
+        {
+            var revision = MainAt(_search.Next);
+            if (revision > revisionMax)
+            {
+                return revisionMax;
+            }
+
+            var freed = _search.Bytes + HistoryBytesOf(Changes[_search.Next]);
+            if (freed > excess)
+            {
+                return revision - 1;
+            }
+
+            _search = (_search.From, _search.Next + 1, freed);
+        }
+
+        return null;
     }
 
     /// <summary>Moves a batch of rows out of a sparsely used memory chunk, so that the chunk can be reused.</summary>
@@ -194,6 +232,8 @@ internal sealed class RowStore
     private long QueuedBytesFrom(long position) => Math.Max(0, Changes.End - position) * ChangeQueue.EntryBytes;
 
     private long MainAt(long position) => position < Changes.End ? Rows.Head(Changes[position]).Main : long.MaxValue;
+
+    private long HistoryBytesOf(ulong row) => ChangeQueue.EntryBytes + (IsSuperseding(row) ? BytesObsoletedBy(row) : 0);
 
     private bool IsSuperseding(ulong row) => (Rows.Head(row).Flags & RowFlags.Superseding) != 0;
 

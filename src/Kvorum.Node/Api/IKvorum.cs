@@ -331,6 +331,9 @@ public sealed record NodeStatus
     /// <summary>Whether this node drops the oldest history when its space runs out.</summary>
     public bool TrimsHistory { get; init; }
 
+    /// <summary>Whether <see cref="NodeOptions.HistoryBytesMax"/> is set, and applies now.</summary>
+    internal bool LimitsHistory { get; init; }
+
     /// <summary>
     /// The storage quota in bytes, above which this node raises an alarm; <see cref="long.MaxValue"/> for no limit.
     /// </summary>

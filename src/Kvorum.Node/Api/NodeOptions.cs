@@ -184,6 +184,12 @@ public sealed record NodeOptions
     /// </summary>
     public bool KeepsAllHistory { get; init; }
 
+    /// <summary>
+    /// The bytes of history beyond which the oldest is dropped, whatever the retention. Live data and the last ten
+    /// seconds always stay, and no write waits or fails for it. At least 4 MiB, or 0 for no limit. Default: 0.
+    /// </summary>
+    public long HistoryBytesMax { get; init; }
+
     /// <summary>If true, this node never clears the space alarm automatically, as in etcd. Default false.</summary>
     public bool KeepsSpaceAlarm { get; init; }
 
@@ -244,6 +250,15 @@ public sealed record NodeOptions
     /// <summary>Replaces <see cref="ImpairmentDetector.LimitTicks"/> in tests and in the simulator.</summary>
     internal TimeSpan? ImpairedAfter { get; init; }
 
+    /// <summary>
+    /// The most data that an in-memory engine should hold, because other nodes use the same machine. Only history
+    /// gives way to it, and only without a retention.
+    /// </summary>
+    internal long MachineShareBytes { get; init; } = long.MaxValue;
+
+    /// <summary>The age below which history is dropped only in an urgent shortage.</summary>
+    internal TimeSpan RecentHistory { get; init; } = TimeSpan.FromSeconds(10);
+
     /// <summary>How long the disk must be short of space before history is dropped.</summary>
     internal TimeSpan DiskShortageMin { get; init; } = TimeSpan.FromMinutes(1);
 
@@ -274,12 +289,12 @@ public sealed record NodeOptions
     /// </summary>
     public static long LargestQuotaIn(long memoryBytes) => new MemoryShares(memoryBytes, long.MaxValue).DataBytes;
 
-    /// <summary>
-    /// Whether this node drops history to free space. It never does during a migration, because the source cluster then
-    /// decides what is compacted.
-    /// </summary>
-    internal bool TrimsHistory(KvMachine machine) => !KeepsAllHistory && HistoryAge is null && HistoryRevisions is null
-        && machine is { ClusterVersion: >= ClusterVersion.Unattended, Migration: not { RefusesWrites: true } };
+    /// <summary>Whether this node drops history to free space.</summary>
+    internal bool TrimsHistory(KvMachine machine) =>
+        !KeepsAllHistory && HistoryAge is null && HistoryRevisions is null && AllowsTrims(machine);
+
+    /// <summary>Whether <see cref="HistoryBytesMax"/> is set, and applies now.</summary>
+    internal bool LimitsHistory(KvMachine machine) => HistoryBytesMax > 0 && AllowsTrims(machine);
 
     internal long QuotaOf(KvMachine machine) => Memory.At(machine.ClusterVersion).QuotaBytes;
 
@@ -358,6 +373,9 @@ public sealed record NodeOptions
         Require(
             HistoryAge is null || HistoryRevisions is null, nameof(HistoryRevisions),
             $"no value when {nameof(HistoryAge)} is set", HistoryRevisions);
+        Require(
+            HistoryBytesMax is 0 or >= MemoryArbiter.HistoryBytesMin, nameof(HistoryBytesMax), "0, or at least 4 MiB",
+            HistoryBytesMax);
         Require(WatchRecentEventsMax > 0, nameof(WatchRecentEventsMax), "at least 1", WatchRecentEventsMax);
         Require(WatchQueuedEventsMax > 0, nameof(WatchQueuedEventsMax), "at least 1", WatchQueuedEventsMax);
         Require(AppendEntriesMax >= 1, nameof(AppendEntriesMax), "at least 1", AppendEntriesMax);
@@ -373,6 +391,10 @@ public sealed record NodeOptions
     private const int NodesMax = 16;
     private const int ChunkBytesMax = 1024 * 1024;
     private const int ChunksMax = 64;
+
+    /// <summary>During a migration, the source cluster decides what is compacted.</summary>
+    private static bool AllowsTrims(KvMachine machine) =>
+        machine is { ClusterVersion: >= ClusterVersion.Unattended, Migration: not { RefusesWrites: true } };
 
     private static void Require(bool condition, string option, string expected, object? found)
     {

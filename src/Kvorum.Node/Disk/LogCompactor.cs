@@ -55,6 +55,20 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
         }
     }
 
+    /// <summary>The bytes of log that were written since this node last took a snapshot.</summary>
+    public long LogBytes => Volatile.Read(ref _logBytes);
+
+    /// <summary>Returns whether to take a snapshot that is not due: none is running, or awaits its retry.</summary>
+    public bool TryBegin()
+    {
+        lock (_lock)
+        {
+            var mayBegin = !_isTaking && _failedAt is null;
+            _isTaking |= mayBegin;
+            return mayBegin;
+        }
+    }
+
     /// <summary>
     /// Sets the log size that triggers a snapshot. It is used to lower that size when the disk is small.
     /// </summary>

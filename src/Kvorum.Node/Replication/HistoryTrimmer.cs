@@ -5,8 +5,8 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// Compacts the oldest history when this node's quota, memory or disk would otherwise run out, or when its clients need
-/// the memory. Every member proposes compactions for its own limits, so the member with the tightest limit determines
-/// how much history is kept. Used on the replica's thread.
+/// the memory, and beyond a <see cref="HistoryLimit"/>. Every member proposes compactions for its own limits, so the
+/// member with the tightest limit determines how much history is kept. Used on the replica's thread.
 /// </summary>
 /// <remarks>
 /// When the data exceeds 30/32 of the limit, it is trimmed to 29/32. Watchers and paginated reads may need recent
@@ -18,13 +18,13 @@ internal sealed class HistoryTrimmer(
 {
     private const int StepsPerLimit = 32;
 
-    private static readonly TimeSpan Recent = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(10);
 
     private readonly IEngine _engine = state.Machine.Engine;
     private readonly long _second = options.TicksOf(TimeSpan.FromSeconds(1));
     private readonly RevisionTimes _times = new(options.TicksOf(TimeSpan.FromSeconds(1)));
     private readonly DiskBudget _disk = new(options, state.Machine, log);
+    private readonly HistoryLimit _limit = new(options, state);
 
     /// <summary>The pending query for the revision to compact at.</summary>
     private Task<long>? _found;
@@ -43,7 +43,12 @@ internal sealed class HistoryTrimmer(
     /// </summary>
     private long _packsUntil;
 
-    private long _nextLog;
+    private long _nextShortageLog;
+    private long _nextLimitLog;
+
+    private long LiveBytes => state.Machine.BytesUsed - _engine.HistoryBytes;
+
+    private long Share => options.TrimsHistory(state.Machine) ? options.MachineShareBytes : long.MaxValue;
 
     /// <summary>Returns the size limit for which trimming would reduce the data to the given number of bytes.</summary>
     public static long LimitThatKeeps(long bytes) => bytes / (StepsPerLimit - 3) * StepsPerLimit;
@@ -73,6 +78,7 @@ internal sealed class HistoryTrimmer(
         }
 
         RecordAge(now, raft);
+        ApplyHistoryLimit(now, raft);
         var (limit, resource) = Limit(now, engineBytesMax);
         var step = limit / StepsPerLimit;
         var bytesUsed = state.Machine.BytesUsed;
@@ -90,7 +96,11 @@ internal sealed class HistoryTrimmer(
         {
             var found = _found.IsCompletedSuccessfully ? _found.Result : 0;
             _found = null;
-            Trim(isUrgent ? found : Math.Min(found, _times.RevisionAt(now - options.TicksOf(Recent))));
+            var revision = isUrgent ? found : Math.Min(found, OldEnough(now));
+            if (Trim(now, revision) && IsLogDue(now, ref _nextShortageLog))
+            {
+                Log.TrimsHistory(diagnostics.Logger, revision, resource, limit);
+            }
         }
         else if (_found is null && _engine.HistoryBytes > (excess > 0 || shortfall > 0 ? 0 : step / 4)
             && now - _last.Tick >= (isUrgent && _engine.CompactedRevision >= _last.Revision ? 1 : _second))
@@ -101,24 +111,44 @@ internal sealed class HistoryTrimmer(
             state.Applier.Ask(query);
             state.Worker.Wake();
         }
+    }
 
-        void Trim(long revision)
+    /// <summary>Applies the configured limit on history, and what the live data leaves of this node's share.</summary>
+    private void ApplyHistoryLimit(long now, RaftNode raft)
+    {
+        var machine = state.Machine;
+        var configured = options.LimitsHistory(machine) ? options.HistoryBytesMax : long.MaxValue;
+        var shared = Share < long.MaxValue ? Math.Max(MemoryArbiter.HistoryBytesMin, Share - LiveBytes) : long.MaxValue;
+        var bytesMax = raft.Leader is null || machine.IsCorrupt ? long.MaxValue : Math.Min(configured, shared);
+        var revision = _limit.OnTick(now, bytesMax, bytesMax < long.MaxValue ? OldEnough(now) : 0);
+        if (Trim(now, revision) && IsLogDue(now, ref _nextLimitLog))
         {
-            if (revision <= _engine.CompactedRevision)
-            {
-                return;
-            }
-
-            if (now >= _nextLog)
-            {
-                _nextLog = now + options.TicksOf(LogInterval);
-                Log.TrimsHistory(diagnostics.Logger, revision, resource, limit);
-            }
-
-            _last = (revision, now);
-            var sender = StateMaintenance.SenderOf(state.Machine);
-            requests.Proposals.Add(new Compact(revision) { IsTrim = true, Identity = sender });
+            var cause = bytesMax == configured ? "limit on history" : "share of the machine's memory";
+            Log.LimitsHistory(diagnostics.Logger, revision, cause, bytesMax);
         }
+    }
+
+    private long OldEnough(long now) => _times.RevisionAt(now - options.TicksOf(options.RecentHistory));
+
+    /// <summary>Proposes a compaction, unless the revision is compacted already.</summary>
+    private bool Trim(long now, long revision)
+    {
+        if (revision <= _engine.CompactedRevision)
+        {
+            return false;
+        }
+
+        _last = (revision, now);
+        var sender = StateMaintenance.SenderOf(state.Machine);
+        requests.Proposals.Add(new Compact(revision) { IsTrim = true, Identity = sender });
+        return true;
+    }
+
+    private bool IsLogDue(long now, ref long next)
+    {
+        var isDue = now >= next;
+        next = isDue ? now + options.TicksOf(LogInterval) : next;
+        return isDue;
     }
 
     /// <summary>
@@ -138,11 +168,17 @@ internal sealed class HistoryTrimmer(
         {
             var besideClients = MemoryArbiter.WithoutWaste(engineBytesMax) + state.Machine.LeaseBytes;
             var alone = quota < long.MaxValue ? quota : shares.DataBytes;
+
+            // A shortage can drop even recent history. Where live data takes most of this node's share of the machine,
+            // that would fail scans and watches. ApplyHistoryLimit then drops only older history.
+            alone = LiveBytes < Share / 2 ? Math.Min(alone, Share) : alone;
             memory = Math.Max(Math.Min(alone, besideClients), LimitThatKeeps(state.Memory.KeptBytes));
         }
 
         var least = Math.Min(quota, Math.Min(memory, disk));
-        var packedBytes = now < _packsUntil ? 0 : Math.Clamp(engineBytesMax, 0, shares.PackedStateBytes);
+        var packedBytes = now < _packsUntil
+            ? 0
+            : Math.Clamp(engineBytesMax, 0, Math.Min(shares.PackedStateBytes, Share));
         _engine.LimitWaste(_engine.KeepsRecords ? least : packedBytes);
         return (least, least == quota ? "quota" : least == memory ? "memory" : "disk");
     }
@@ -153,7 +189,7 @@ internal sealed class HistoryTrimmer(
         // originally written earlier.
         var oldest = Math.Max(1, _engine.CompactedRevision);
         if (_times.Samples > 0 || (raft.Leader is not null && _engine.Applied >= raft.LastEntry.Index)
-            || now >= options.TicksOf(Recent))
+            || now >= options.TicksOf(options.RecentHistory))
         {
             _times.Add(now, _engine.Revision, oldest);
         }

@@ -85,6 +85,7 @@ internal sealed class StatusPublisher
             FreeMemoryBytes = Math.Max(0, freeBytes),
             OldestRevisionAge = OldestRevisionAge,
             TrimsHistory = _options.TrimsHistory(_recovery.Machine),
+            LimitsHistory = _options.LimitsHistory(_recovery.Machine),
             Alarms = _recovery.Machine.Alarms,
             WalBytes = _recovery.Wal.BytesOnDisk,
             IsDiskFull = _space.IsRefusing,

@@ -148,6 +148,11 @@ internal static partial class Log
         + "This repeats as needed and is logged at most every 10 minutes.")]
     public static partial void TrimsHistory(ILogger logger, long revision, string resource, long bytesMax);
 
+    [LoggerMessage(1302, LogLevel.Information,
+        "Dropping history before revision {Revision}: this node's {Cause} allows {BytesMax} bytes of it. This repeats "
+        + "as needed and is logged at most every 10 minutes.")]
+    public static partial void LimitsHistory(ILogger logger, long revision, string cause, long bytesMax);
+
     [LoggerMessage(1301, LogLevel.Information, "Clearing alarm NOSPACE: {Reason}.")]
     public static partial void LiftsSpaceAlarm(ILogger logger, string reason);
 

@@ -136,6 +136,12 @@ internal sealed record NodeReport
 
     /// <summary>Whether the node drops history when space runs out.</summary>
     public bool TrimsHistory { get; set; }
+
+    /// <summary>The configured limit on history; null if there is none.</summary>
+    public long? HistoryBytesMax { get; set; }
+
+    /// <summary>Whether there is such a limit, and it applies now.</summary>
+    public bool LimitsHistory { get; set; }
     public long ElectionTimeoutMs { get; set; }
 
     /// <summary>The round-trip time to each peer, as last measured while this node was the leader.</summary>

@@ -37,6 +37,10 @@ internal sealed record SelfReport(IReadOnlyList<Finding> Problems, Forecast? Quo
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<string>? Shortages { get; init; }
 
+    /// <summary>The notes that the node gives about itself.</summary>
+    /// <remarks>The setter is for the deserializer only (see <see cref="ServerJson"/>).</remarks>
+    public IReadOnlyList<Note> Notes { get; set; } = [];
+
     /// <summary>The descriptions of the problems that are severe enough to make requests to this node fail.</summary>
     [JsonIgnore]
     public IEnumerable<string> Failures =>

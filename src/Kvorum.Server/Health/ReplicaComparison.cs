@@ -9,9 +9,13 @@ internal sealed class ReplicaComparison(ServerContext context, StatusSources sou
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
     private volatile Finding[] _findings = [];
+    private volatile Note[] _notes = [];
 
     /// <summary>The result of the latest comparison. Thread-safe.</summary>
     public IReadOnlyList<Finding> Findings => _findings;
+
+    /// <summary>The notes on settings that differed in the latest comparison. Thread-safe.</summary>
+    public IReadOnlyList<Note> Differences => _notes;
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -30,6 +34,7 @@ internal sealed class ReplicaComparison(ServerContext context, StatusSources sou
         var own = StatusRoutes.OwnReport(context, sources, SelfReport.Empty);
         var others = await Task.WhenAll(peers.Select(peer => AskAsync(peer.Node, stop))).ConfigureAwait(false);
         _findings = [.. ReplicaFindings.Of(own, others.OfType<NodeReport>())];
+        _notes = [.. Notes.OfLimits([own, .. others.OfType<NodeReport>()])];
     }
 
     /// <returns>Null unless that member responds with its status.</returns>

@@ -16,6 +16,7 @@ internal sealed partial class SelfCheck(
 
     private readonly long _startedAt = context.Time.GetTimestamp();
     private readonly bool _hadMemberFile = HasMemberFile(context.Options);
+    private readonly string[] _replacedData = FormerFiles.ReplacedIn(context.Options.DataPath);
     private readonly GrowthTrend _data = new();
     private readonly GrowthTrend _disk = new();
 
@@ -28,6 +29,7 @@ internal sealed partial class SelfCheck(
     private volatile Sample[] _window = [];
     private volatile SelfReport _forecasts = SelfReport.Empty;
     private Dictionary<string, Finding> _logged = [];
+    private Note[] _loggedNotes = [];
 
     public ReplicaComparison Replicas { get; } = new(context, sources);
 
@@ -60,7 +62,9 @@ internal sealed partial class SelfCheck(
         var sample = Sample.Of(context, own);
         _window = [.. window.TakeLast(_windowSamples - 1), sample];
         _forecasts = Forecast(sample, own);
-        Log(Report(window, sample, own).Problems);
+        var report = Report(window, sample, own);
+        Log(report.Problems);
+        Log([.. report.Notes, .. Replicas.Differences]);
     }
 
     private SelfReport Report(Sample[] window, Sample now, NodeReport own)
@@ -72,8 +76,12 @@ internal sealed partial class SelfCheck(
             .Select(finding => finding with { ToDo = OptionNames.For(context.Options, finding.ToDo) });
         var problems = Diagnosis.OfOneNode(own).Concat(lasting).Concat(conflicts).Concat(Limits(own.Name))
             .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
+        string[] replaced = [.. _replacedData.Where(Directory.Exists).Select(path => Path.GetFileName(path))];
+        var notes = Notes.OfOneNode(own, context.Options, replaced)
+            .Select(note => note with { ToDo = OptionNames.For(context.Options, note.ToDo) });
         return _forecasts with
         {
+            Notes = [.. notes],
             Problems = [.. problems.OrderBy(problem => problem.Severity)],
             Shortages = context.Gate.Shortages.Recent() is [_, ..] recent ? recent : null,
         };
@@ -126,9 +134,23 @@ internal sealed partial class SelfCheck(
         _logged = current;
     }
 
+    private void Log(Note[] notes)
+    {
+        foreach (var note in notes.ExceptBy(_loggedNotes.Select(logged => logged.Code), note => note.Code))
+        {
+            var toDo = OptionNames.For(context.Options, note.ToDo);
+            LogNote(logger, note.Code, note.What, toDo);
+        }
+
+        _loggedNotes = notes;
+    }
+
     [LoggerMessage(EventId = 2860, Message = "Problem {Code}: {What} {ToDo}")]
     private static partial void LogProblem(ILogger logger, LogLevel level, string code, string what, string toDo);
 
     [LoggerMessage(2861, LogLevel.Information, "Problem {Code} of {Node} has ended.")]
     private static partial void LogResolved(ILogger logger, string code, string node);
+
+    [LoggerMessage(2863, LogLevel.Information, "Note {Code}: {What} {ToDo}")]
+    private static partial void LogNote(ILogger logger, string code, string what, string toDo);
 }

@@ -223,6 +223,7 @@ public sealed partial class KvorumServer
         jobs.Start(Job.ReplicaComparison, SelfCheck.Replicas.RunAsync);
         jobs.Start(Job.MembershipWatch, _watch.RunAsync);
         jobs.Start(Job.MemoryBudget, _context.RunBudgetAsync);
+        jobs.Start(Job.SpaceReturn, new SpaceReturn(_context, Sources).RunAsync);
     }
 
     private void LogUrls(ServerOptions options)

@@ -33,5 +33,6 @@ internal enum Job
     RestoreRecord,
     ScheduledBackup,
     SelfCheck,
+    SpaceReturn,
     StreamGuards,
 }

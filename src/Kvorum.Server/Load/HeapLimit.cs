@@ -1,3 +1,5 @@
+using System.Runtime;
+
 namespace Kvorum.Server;
 
 /// <summary>
@@ -12,6 +14,18 @@ internal sealed class HeapLimit(TimeProvider time)
     /// </summary>
     private static readonly TimeSpan MeasureInterval = TimeSpan.FromSeconds(2);
 
+    /// <summary>The runtime returns an empty region of large objects only at its seventh collection.</summary>
+    private const int AgingCollections = 8;
+
+    /// <summary>A smaller gain in resident memory is not worth a further collection.</summary>
+    private const long ReturnedBytesMin = 64 << 20;
+
+    /// <summary>
+    /// The work of a compacting collection that takes well under a second: the bytes that survive, plus an eighth of
+    /// those that it returns.
+    /// </summary>
+    private const long PauseBytesMax = 384 << 20;
+
     private long _freeBytesMin = long.MaxValue;
     private long _lastFullIndex;
     private long _requestedAtIndex;
@@ -22,6 +36,39 @@ internal sealed class HeapLimit(TimeProvider time)
     /// memory available for clients and for key history.
     /// </summary>
     public long UnaccountedBytes { get; private set; }
+
+    /// <summary>Whether a compacting collection returns enough memory, and is too short to cause an election.</summary>
+    public static bool MayCompact(ServerOptions options, long liveBytes, long residentBytes) =>
+        options.IsAloneInProcess && residentBytes - liveBytes >= ReturnedBytesMin
+        && liveBytes + (residentBytes / 8)
+            <= PauseBytesMax * Math.Min(1, options.ElectionTimeout.TotalSeconds) / options.LocalNodes;
+
+    /// <summary>
+    /// Returns the memory of dropped data to the system. Background collections return the heap's empty regions
+    /// without a long pause. Only a compacting collection also returns those in which a few arrays remain.
+    /// </summary>
+    public static async Task ReturnFreedAsync(ServerOptions options, TimeProvider time, CancellationToken stop)
+    {
+        var least = Environment.WorkingSet;
+        for (var idle = 0; idle < AgingCollections; idle++)
+        {
+            // In the other modes, the application has disabled background collections or asked for none.
+            if (GCSettings.LatencyMode is not (GCLatencyMode.Interactive or GCLatencyMode.SustainedLowLatency))
+            {
+                break;
+            }
+
+            GC.Collect(2, GCCollectionMode.Forced, blocking: false);
+            await Task.Delay(TimeSpan.FromSeconds(1), time, stop).ConfigureAwait(false);
+            var resident = Environment.WorkingSet;
+            (least, idle) = resident <= least - ReturnedBytesMin ? (resident, -1) : (least, idle);
+        }
+
+        if (MayCompact(options, GC.GetTotalMemory(forceFullCollection: false), Environment.WorkingSet))
+        {
+            GC.Collect(2, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        }
+    }
 
     /// <param name="unusedBytes">The bytes that clients could still reserve, according to the budget.</param>
     /// <param name="mayShrink">Whether clients hold memory that can be reclaimed.</param>

@@ -26,7 +26,7 @@ internal static class EtcdMetrics
             Volatile.Read(ref metrics.ProposalsPending));
         WriteDelays(page, metrics);
         WriteActivePeers(page, status);
-        WriteRoundTrips(page, metrics);
+        WriteRoundTrips(page, metrics, status);
         WritePeerTraffic(page, sources.PeerTraffic());
         page.Histogram("etcd_disk_wal_fsync_duration_seconds", "Latency of a log write and sync.", metrics.Sync);
         page.Histogram("etcd_disk_backend_commit_duration_seconds",
@@ -126,11 +126,11 @@ internal static class EtcdMetrics
         page.Sample("etcd_cluster_version", 1, ("cluster_version", EtcdVersion.Minor));
     }
 
-    private static void WriteRoundTrips(PrometheusWriter page, NodeMetrics metrics)
+    private static void WriteRoundTrips(PrometheusWriter page, NodeMetrics metrics, NodeStatus status)
     {
         const string Name = "etcd_network_peer_round_trip_time_seconds";
         page.Header(Name, "Heartbeat round-trip time by peer, measured on the leader.", "histogram");
-        foreach (var (node, times) in metrics.RoundTrips)
+        foreach (var (node, times) in metrics.RoundTrips.Where(peer => !status.RemovedMembers.Contains(peer.Node)))
         {
             page.Buckets(Name, times, ("To", node.ToString("x", null)));
         }

@@ -116,6 +116,9 @@ public sealed class KvorumOptions
     /// <inheritdoc cref="ServerOptions.KeepsAllHistory"/>
     public bool KeepsAllHistory { get; set; }
 
+    /// <inheritdoc cref="ServerOptions.HistoryBytesMax"/>
+    public long HistoryBytesMax { get; set; }
+
     /// <summary>The directory for scheduled backups, relative to the content root. Default: no backups.</summary>
     public string? BackupPath { get; set; }
 
@@ -211,6 +214,7 @@ public sealed class KvorumOptions
         ["advertise-client-urls"] = nameof(AdvertiseClientUrls),
         ["quota-backend-bytes"] = nameof(EngineBytesMax),
         ["auto-compaction-retention"] = $"{nameof(HistoryAge)} or {nameof(HistoryRevisions)}",
+        ["history-bytes"] = nameof(HistoryBytesMax),
         ["backup-dir"] = nameof(BackupPath),
         ["backup-interval"] = nameof(BackupInterval),
         ["backup-keep"] = nameof(BackupsKept),
@@ -263,6 +267,7 @@ public sealed class KvorumOptions
         HistoryAge = HistoryAge,
         HistoryRevisions = HistoryRevisions,
         KeepsAllHistory = KeepsAllHistory,
+        HistoryBytesMax = HistoryBytesMax,
         BackupInterval = BackupInterval,
         BackupsKept = BackupsKept,
         Archive = Archive,

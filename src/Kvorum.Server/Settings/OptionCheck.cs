@@ -178,6 +178,9 @@ internal static class OptionCheck
         Require(revisions is null or > 0, Option, "more than 0, or none", $"{revisions}");
         Require(
             age is null || revisions is null, Option, "a time or a number of revisions", $"{age} and {revisions}");
+        Require(
+            options.HistoryBytesMax is 0 or >= Node.MemoryArbiter.HistoryBytesMin, "history-bytes",
+            "at least 4 MiB, or 0 for no limit", $"{options.HistoryBytesMax}");
     }
 
     private static void ValidateMirror(ServerOptions options)

@@ -87,6 +87,17 @@ internal static class ServerLimits
 
     public static long BudgetBytesOf(long heapBytes) => Math.Max(8 << 20, (heapBytes - (64 << 20)) / 6);
 
+    /// <summary>
+    /// Returns the data that each of several nodes can hold in one machine's memory. A sixteenth and 88 MiB are left
+    /// for the rest of each process.
+    /// </summary>
+    /// <param name="usableBytes">
+    /// The runtime's high memory load threshold. It follows the machine or container, whereas a heap limit is each
+    /// node's own.
+    /// </param>
+    public static long MachineShareOf(long usableBytes, int nodes) =>
+        Math.Max(8 << 20, (usableBytes / nodes / 16 * 15) - (88 << 20));
+
     public static readonly TimeSpan WatchProgressIntervalDefault = TimeSpan.FromMinutes(10);
 
     public static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(10);

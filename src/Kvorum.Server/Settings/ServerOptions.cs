@@ -110,6 +110,12 @@ public sealed record ServerOptions
     /// <inheritdoc cref="NodeOptions.KeepsAllHistory"/>
     public bool KeepsAllHistory { get; init; }
 
+    /// <inheritdoc cref="NodeOptions.HistoryBytesMax"/>
+    public long HistoryBytesMax { get; init; }
+
+    /// <summary>How many nodes use this machine's memory, including this one.</summary>
+    internal int LocalNodes { get; init; } = 1;
+
     /// <inheritdoc cref="NodeOptions.KeepsSpaceAlarm"/>
     public bool KeepsSpaceAlarm { get; init; }
 
@@ -231,6 +237,9 @@ public sealed record ServerOptions
     /// </summary>
     internal bool IsEmbedded { get; init; }
 
+    /// <summary>Whether the process runs nothing but this node, so that the node may pause it.</summary>
+    internal bool IsAloneInProcess { get; init; }
+
     /// <inheritdoc cref="NodeOptions.HasStableLeadership"/>
     internal bool HasStableLeadership { get; init; }
 
@@ -265,6 +274,7 @@ public sealed record ServerOptions
         KeepsSpaceAlarm = KeepsSpaceAlarm,
         HistoryAge = HistoryAge,
         HistoryRevisions = HistoryRevisions,
+        HistoryBytesMax = HistoryBytesMax,
     };
 }
 

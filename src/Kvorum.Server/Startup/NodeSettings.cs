@@ -33,6 +33,9 @@ internal static class NodeSettings
             EngineBytesMax = options.EngineBytesMax
                 ?? (options.Engine is null ? ServerLimits.EngineBytesDefault : long.MaxValue),
             ReducesQuota = options.Engine is null,
+            MachineShareBytes = options is { LocalNodes: > 1, Engine: null, EngineBytesMax: null }
+                ? ServerLimits.MachineShareOf(GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes, options.LocalNodes)
+                : long.MaxValue,
             FreeDiskBytes = () => DataDisk.FreeBytes(options.DataPath),
             RoundTripInterval = ServerLimits.RoundTripInterval,
             Limits = RequestLimits.Of(options).Commands,

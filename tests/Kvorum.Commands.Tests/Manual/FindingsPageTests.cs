@@ -59,6 +59,7 @@ public sealed partial class FindingsPageTests
         $"at least {NodeFindings.LagMin} entries behind",
         $"differ by more than {Constant("SettingFindings.ClocksApartMax")} |",
         $"at least {MirrorFindings.LagMin} revisions behind",
+        $"exceeds both {Size(Constant("Notes.HistoryBytesMin"))} and {Constant("Notes.HistoryPerLiveMin")} times",
         $"at most {Seconds("Forecast.DueSecondsMax")} away, and at most {Constant("Forecast.WindowsMax")} times");
 
     private static TimeSpan Seconds(string constant) => TimeSpan.FromSeconds((double)Constant(constant));

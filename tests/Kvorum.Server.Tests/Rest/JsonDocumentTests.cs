@@ -73,9 +73,10 @@ public sealed partial class JsonDocumentTests
             "client_urls":["http://127.0.0.1:1"],"connected":{"0000000000000003":false,"n\"2\\\n":true,"n1":true},
             "member_kinds":{"0000000000000003":"voter","n\"2\\\n":"voter","n1":"voter"},"live_bytes":4096,
             "history_bytes":0,"oldest_revision":10,"history_seconds":null,"trims_history":false,
+            "history_bytes_max":null,"limits_history":false,
             "election_timeout_ms":1000,"round_trip_ms":{},"health":{"problems":[{"severity":"weak","code":"c",
             "what":"é<&\"\n","to_do":"t","nodes":["n1"]}],"quota":{"full_in_seconds":1,"window_seconds":2},
-            "disk":null}}}
+            "disk":null,"notes":[]}}}
             """);
         var compare = new Uri("/v1/mirror/compare", UriKind.Relative);
         await PinAsync(http.PostAsync(compare, null, Cancel), """202  {"comparison":1}""");

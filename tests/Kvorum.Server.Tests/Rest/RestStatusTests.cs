@@ -29,7 +29,7 @@ public sealed partial class RestStatusTests
                 "state_hash", "state_hash_index", "has_quorum", "may_vote", "no_vote_reason", "alarms", "mirror",
                 "time", "uptime_seconds", "client_urls", "connected", "member_kinds",
                 "live_bytes", "history_bytes", "oldest_revision", "history_seconds", "trims_history",
-                "election_timeout_ms",
+                "history_bytes_max", "limits_history", "election_timeout_ms",
                 "round_trip_ms", "health",
             ],
             status.EnumerateObject().Select(property => property.Name));

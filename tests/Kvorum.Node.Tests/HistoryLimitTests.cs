@@ -1,0 +1,110 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node.Tests;
+
+/// <summary>The limit on history, and a node's share of a machine.</summary>
+public sealed class HistoryLimitTests
+{
+    private const int MiB = 1 << 20;
+    private const int Limit = 4 * MiB;
+
+    private static readonly string Value = new('v', MiB / 8);
+    private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(10);
+
+    [Theory]
+    [InlineData("recent")]
+    [InlineData("version")]
+    [InlineData("live data")]
+    [InlineData("share and retention")]
+    [InlineData("share and much live data")]
+    public async Task No_history_is_dropped(string reason)
+    {
+        var isShare = reason.StartsWith("share", StringComparison.Ordinal);
+        await using var cluster = await TestCluster.StartAsync(1, options => options with
+        {
+            TickInterval = TimeSpan.FromMilliseconds(1),
+            HistoryBytesMax = isShare ? 0 : Limit,
+            MachineShareBytes = isShare ? 8 * MiB : long.MaxValue,
+            RecentHistory = reason is "recent" or "share and much live data" ? TimeSpan.FromHours(1) : Instant,
+            SupportedVersion = reason is "version" ? ClusterVersion.Migration : ClusterVersion.Latest,
+            KeepsAllHistory = reason is "share and retention",
+        });
+        var node = cluster[1];
+
+        await WriteAsync(node, 16 * MiB, keys: reason is "live data" ? 128 : reason.Contains("live") ? 72 : 1);
+        await TestCluster.UntilAsync("two chances to trim", Aged(node));
+
+        Assert.Equal(0, node.Status.CompactedRevision);
+        Assert.Equal(!isShare && reason is not "version", node.Status.LimitsHistory);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_smallest_limit_bounds_every_member_whatever_the_retention(bool keepsAll)
+    {
+        await using var cluster = await TestCluster.StartAsync(3, options => options with
+        {
+            HistoryBytesMax = (long)(options.Node - 1) * Limit,
+            RecentHistory = Instant,
+            KeepsAllHistory = keepsAll,
+            HistoryAge = keepsAll ? null : TimeSpan.FromHours(1),
+        });
+
+        await WriteAsync(cluster[1], 3 * Limit, keys: 4);
+
+        await TestCluster.UntilAsync("the trim", () => cluster.Nodes.All(
+            node => node.Status is { CompactedRevision: > 0, HistoryBytes: < Limit + (2 * MiB / 8) }));
+        Assert.InRange(cluster[1].Status.HistoryBytes, Limit, Limit + MiB);
+        Assert.Equal(4, cluster[1].Status.KeyCount);
+        Assert.False(cluster[2].Status.TrimsHistory);
+    }
+
+    [Fact]
+    public async Task A_limit_does_not_prevent_the_alarm_of_a_node_that_keeps_all_history()
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => options with
+        {
+            HistoryBytesMax = 4 * Limit,
+            EngineBytesMax = Limit,
+            KeepsAllHistory = true,
+        });
+
+        await WriteAsync(cluster[1], Limit, keys: 1);
+
+        Assert.Equal(CommandStatus.SpaceExceeded, (await TestCluster.PutAsync(cluster[1], "k", Value)).Status);
+    }
+
+    [Theory]
+    [InlineData(1, 7)]
+    [InlineData(72, 4)] // The live data exceeds the share, and still fits.
+    public async Task History_gives_way_to_the_other_nodes_of_a_machine(int keys, int keptMiB)
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => options with
+        {
+            MachineShareBytes = 8 * MiB,
+            RecentHistory = keys == 1 ? TimeSpan.FromHours(1) : Instant,
+        });
+
+        await WriteAsync(cluster[1], 20 * MiB, keys);
+
+        await TestCluster.UntilAsync("the trim", () => cluster[1].Status is { CompactedRevision: > 0 } status
+            && status.HistoryBytes < (keptMiB + 1) * MiB);
+        Assert.InRange(cluster[1].Status.HistoryBytes, (keptMiB - 0.2) * MiB, (keptMiB + 1) * MiB);
+    }
+
+    /// <summary>The age of the oldest revision counts the ticks of the trimmer.</summary>
+    private static Func<bool> Aged(KvorumNode node)
+    {
+        var since = node.Status.OldestRevisionAge ?? TimeSpan.Zero;
+        return () => node.Status.OldestRevisionAge > since + TimeSpan.FromSeconds(2.5);
+    }
+
+    private static async Task WriteAsync(KvorumNode node, int bytes, int keys)
+    {
+        for (var i = 0; i < bytes / Value.Length; i++)
+        {
+            Assert.Equal(CommandStatus.Ok, (await TestCluster.PutAsync(node, $"{i % keys}", Value)).Status);
+        }
+    }
+}
