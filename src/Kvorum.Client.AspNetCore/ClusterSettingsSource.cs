@@ -2,9 +2,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Kvorum.Client;
 
-internal sealed class ClusterSettingsSource(KvorumClientOptions client, string prefix, bool isOptional)
-    : IConfigurationSource
+internal sealed class ClusterSettingsSource(Func<ClusterConfiguration> create) : IConfigurationSource
 {
-    public IConfigurationProvider Build(IConfigurationBuilder builder) =>
-        new ClusterSettings(client, prefix.TrimEnd('/'), isOptional);
+    public IConfigurationProvider Build(IConfigurationBuilder builder) => create();
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -59,7 +60,7 @@ public static class KvorumClientHosting
             if (provider.GetService<IConfiguration>() is IConfigurationRoot root
                 && provider.GetService<ILoggerFactory>() is { } loggers)
             {
-                root.Providers.OfType<ClusterSettings>().ToList().ForEach(settings => settings.Offer(loggers));
+                root.Providers.OfType<ClusterConfiguration>().ToList().ForEach(settings => settings.Offer(loggers));
             }
 
             var chosen = options(provider);
@@ -133,7 +134,37 @@ public static class KvorumClientHosting
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
-        return builder.Add(new ClusterSettingsSource(client, prefix, optional));
+        return builder.Add(new ClusterSettingsSource(() => new ClusterSettings(client, prefix.TrimEnd('/'), optional)));
+    }
+
+    /// <summary>
+    /// Adds a configuration source that reads one key as <c>AddJsonFile</c> reads a file, and reloads when it changes.
+    /// If a later version is invalid, or the key is deleted, the last valid settings stay, and a warning is logged.
+    /// </summary>
+    /// <param name="endpoints">
+    /// Client URLs separated by commas, such as <c>http://host:2379</c>, or a
+    /// <see cref="KvorumClientOptions.Parse">connection string</see>.
+    /// </param>
+    /// <param name="key">The whole key, such as <c>gateway.json</c>. Its value is a JSON object.</param>
+    /// <param name="optional">
+    /// If false, startup fails when no node responds in time, or the key is missing or invalid. If true, the
+    /// application then starts without these settings, and loads them later.
+    /// </param>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "The type of the first argument tells overloads apart.")]
+    public static IConfigurationBuilder AddKvorumJson(
+        this IConfigurationBuilder builder, string endpoints, string key, bool optional = false) =>
+        builder.AddKvorumJson(ClusterAddress.Parse(endpoints), key, optional);
+
+    /// <summary>Adds a configuration source that follows one JSON document, with full client options.</summary>
+    /// <param name="client">The client's options. Their timeout limits how long startup waits for the document.</param>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "The type of the first argument tells overloads apart.")]
+    public static IConfigurationBuilder AddKvorumJson(
+        this IConfigurationBuilder builder, KvorumClientOptions client, string key, bool optional = false)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentNullException.ThrowIfNull(client);
+        ArgumentException.ThrowIfNullOrEmpty(key);
+        return builder.Add(new ClusterSettingsSource(() => new ClusterDocument(client, key, optional)));
     }
 
     private static ServiceDescriptor? ClientOf(IServiceCollection services) =>

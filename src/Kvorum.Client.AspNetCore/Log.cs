@@ -30,6 +30,20 @@ internal static partial class Log
     [LoggerMessage(4190, LogLevel.Warning, "The setting '{Key}' under {Prefix}/ may have no effect: {Problem}")]
     public static partial void SettingDoubtful(this ILogger logger, string key, string prefix, string problem);
 
+    [LoggerMessage(4191, LogLevel.Warning, "Cannot load the settings document {Key}; will retry: {Problem}")]
+    public static partial void DocumentAway(this ILogger logger, string key, string problem);
+
+    [LoggerMessage(4192, LogLevel.Error, "A change callback for the settings document {Key} failed.")]
+    public static partial void DocumentRefused(this ILogger logger, Exception failure, string key);
+
+    [LoggerMessage(4193, LogLevel.Error, "Stopped watching the settings document {Key}; keeping the current values.")]
+    public static partial void DocumentLost(this ILogger logger, Exception failure, string key);
+
+    [LoggerMessage(4194, LogLevel.Warning,
+        "Ignoring the settings document {Key} at revision {Revision}, because {Problem}. The current values stay; "
+        + "an empty JSON object clears them.")]
+    public static partial void DocumentIgnored(this ILogger logger, string key, long revision, string problem);
+
     [LoggerMessage(4185, LogLevel.Information, "This instance now runs the service {Name}, with token {Token}.")]
     public static partial void TermStarted(this ILogger logger, string name, long token);
 

@@ -39,7 +39,7 @@ internal static class SettingMistakes
             ? "a part of its name is empty, or begins or ends with a space."
         : IsJsonContainer(value)
             ? $"JSON is not expanded, so it binds only to a string. Write a key for each item, such as '{key}/0' or "
-                + $"'{key}/Name'."
+                + $"'{key}/Name', or move the document out of the prefix and read it with AddKvorumJson."
         : null;
 
     private static bool IsJsonContainer(string value)
