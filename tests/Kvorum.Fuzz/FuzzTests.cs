@@ -25,6 +25,7 @@ public sealed class FuzzTests
         ["peer-messages"] = () => new PeerMessageTarget(),
         ["redis-values"] = () => new RespTarget(),
         ["rest-transactions"] = () => new RestTransactionTarget(),
+        ["service-entries"] = () => new ServiceEntryTarget(),
         ["snapshot-blocks"] = () => new CompressedBodyTarget(),
         ["state-snapshots"] = () => new StateSnapshotTarget(),
     };

@@ -23,7 +23,12 @@ public sealed partial class ExampleTests(PackageFeed feed)
     /// <summary>The frameworks that users of the integrations already have.</summary>
     private const string Frameworks = """
         <PackageReference Include="Aspire.Hosting.Orleans" Version="13.6.5" />
+        <PackageReference Include="Grpc.HealthCheck" Version="2.85.0" />
+        <PackageReference Include="Grpc.Net.ClientFactory" Version="2.85.0" />
         <PackageReference Include="Microsoft.Extensions.Caching.Hybrid" Version="10.0.0" />
+        <PackageReference Include="Microsoft.Extensions.Http.Resilience" Version="10.11.1" />
+        <PackageReference Include="Microsoft.Extensions.ServiceDiscovery.Yarp" Version="10.11.1" />
+        <PackageReference Include="Microsoft.FeatureManagement" Version="4.8.0" />
         <PackageReference Include="Microsoft.Orleans.Server" Version="10.4.2" />
         <PackageReference Include="Nerdbank.MessagePack" Version="1.3.88" />
         """;

@@ -22,6 +22,7 @@ public sealed class Net8Tests(PackageFeed feed)
                 <PackageReference Include="Kvorum.Client.AspNetCore" Version="{feed.Version}" />
                 <PackageReference Include="Kvorum.DistributedLock" Version="{feed.Version}" />
                 <PackageReference Include="Kvorum.Orleans" Version="{feed.Version}" />
+                <PackageReference Include="Kvorum.ServiceDiscovery" Version="{feed.Version}" />
               </ItemGroup>
             </Project>
             """);
@@ -29,9 +30,11 @@ public sealed class Net8Tests(PackageFeed feed)
 
         var restored = await File.ReadAllTextAsync(Path.Combine(folder, "obj/project.assets.json"));
         Assert.Matches(@"Microsoft\.Extensions\.Logging\.Abstractions/8\.", restored);
-        Assert.DoesNotMatch(@"""Microsoft\.Extensions\.[\w.]+/(9|1\d)\.", restored);
+
+        // The versions of Microsoft's service discovery do not follow those of the runtime's libraries.
+        Assert.DoesNotMatch(@"""Microsoft\.Extensions\.(?!ServiceDiscovery)[\w.]+/(9|1\d)\.", restored);
         await Cluster.RunAsync(1, async cluster => Assert.Equal(
-            "runtime 8, metrics 1\nhosting tea cached safe\norleans 2\ndictionary 7\nlock True\n",
+            "runtime 8, metrics 1\nhosting tea cached safe\norleans 2\ndictionary 7\ndiscovery tea\nlock True\n",
             (await Tool.RunAsync(
                 Path.Combine(folder, "out/shop"), folder, (await cluster.LeaderAsync()).ClientUrl,
                 $"{FreePorts.Block(2)}")).ReplaceLineEndings("\n")));

@@ -13,7 +13,7 @@ public sealed class SiteTests
         "Aspire.Hosting.KvorumBuilderExtensions", "Kvorum.Aspire.Client.KvorumClientSettings",
         "Kvorum.Client.KvorumClient", "Kvorum.Client.KvorumClientHosting", "Kvorum.Client.KvorumDistributedLock",
         "Kvorum.Node.IKvorum", "Kvorum.Orleans.KvorumStorageOptions", "Kvorum.RocksDb.KvorumRocksDb",
-        "Kvorum.Testing.KvorumTestCluster",
+        "Kvorum.Client.KvorumServiceDiscovery", "Kvorum.Testing.KvorumTestCluster",
     ];
 
     [Fact]

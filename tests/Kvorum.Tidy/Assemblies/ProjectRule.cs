@@ -46,6 +46,8 @@ internal sealed record ProjectRule(
                 "Microsoft.IdentityModel.JsonWebTokens", "ZstdSharp.Port",
             ]),
         new("Kvorum.Orleans", "Kvorum.Orleans", ["Kvorum.Client"], ["Microsoft.Orleans.Reminders"]),
+        new("Kvorum.ServiceDiscovery", "Kvorum.ServiceDiscovery", ["Kvorum.Client"],
+            ["Microsoft.Extensions.ServiceDiscovery"]),
         new("Kvorum.Testing", "Kvorum.Testing", ["Kvorum.Server", "Kvorum.Node", "Kvorum.Client"], []),
         new("Kvorum.Aspire.Hosting", "Kvorum.Aspire.Hosting", ["Kvorum.Cli"], ["Aspire.Hosting"]),
         new("Kvorum.Aspire.Client", "Kvorum.Aspire.Client", ["Kvorum.Client"],

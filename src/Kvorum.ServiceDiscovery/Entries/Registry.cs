@@ -1,0 +1,27 @@
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Client;
+
+/// <summary>The client, clock and logger that registration and resolution take from the container.</summary>
+internal sealed class Registry(ILoggerFactory loggers, KvorumClient? client = null, TimeProvider? time = null)
+{
+    private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
+
+    public KvorumClient Client { get; } = client ?? throw new InvalidOperationException(
+        "Service discovery needs a KvorumClient in the container. Call AddKvorumClient(endpoints), which is in the "
+        + "package Kvorum.Client.AspNetCore, or embed a node.");
+
+    public TimeProvider Time { get; } = time ?? TimeProvider.System;
+
+    public ILogger Logger { get; } = loggers.CreateLogger("Kvorum.ServiceDiscovery");
+
+    /// <summary>
+    /// Waits until a second has passed since an attempt began. It adds up to 25% of jitter, so that processes which
+    /// lost the cluster together do not return together.
+    /// </summary>
+    public Task PauseAsync(long attemptedAt, CancellationToken cancel)
+    {
+        var left = (RetryPause * (1 + (Random.Shared.NextDouble() / 4))) - Time.GetElapsedTime(attemptedAt);
+        return Task.Delay(left > TimeSpan.Zero ? left : TimeSpan.Zero, Time, cancel);
+    }
+}

@@ -1,0 +1,166 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Primitives;
+using Microsoft.Extensions.ServiceDiscovery;
+using Microsoft.Extensions.Time.Testing;
+
+namespace Kvorum.ServiceDiscovery.Tests;
+
+/// <summary>How a caller's list follows the registry.</summary>
+public sealed class ChangeTests(SharedNode node)
+{
+    private readonly KvorumClient _client = node.Client;
+    private readonly string _name = SharedNode.NewName();
+    private readonly string _marker = SharedNode.NewName();
+    private readonly FakeTimeProvider _clock = new();
+    private int _markers;
+
+    private string Query => $"http://{_name}";
+
+    [Fact]
+    public async Task The_token_fires_only_for_a_change_of_its_own_list_or_after_ten_minutes()
+    {
+        await _client.AddAsync(_name, 1);
+        await using var caller = await CallerAsync();
+        var token = await TokenAsync(caller);
+
+        await _client.AddAsync(_name, 1);
+        await _client.PutAsync($"services/{_name}/again", Entries.Of(1));
+        _clock.Advance(TimeSpan.FromMinutes(9));
+        await CatchUpAsync(caller);
+        Assert.False(token.HasChanged);
+
+        await AdvanceUntilAsync(() => Task.FromResult(token.HasChanged));
+        Assert.Equal([Entries.Url(1)], await caller.ResolveAsync(Query));
+        Assert.False((await TokenAsync(caller)).HasChanged);
+    }
+
+    [Fact]
+    public async Task A_removal_applies_at_once_but_the_last_addresses_stay_for_five_minutes()
+    {
+        await Task.WhenAll(Enumerable.Range(1, 3).Select(port => _client.AddAsync(_name, port)));
+        await using var caller = await CallerAsync();
+        await CatchUpAsync(caller);
+
+        await _client.RemoveAsync(_name, 1);
+        await caller.ResolvesAsync(Query, Entries.Url(2), Entries.Url(3));
+        _clock.Advance(TimeSpan.FromSeconds(11));
+        await _client.RemoveAsync(_name, 2);
+        await caller.ResolvesAsync(Query, Entries.Url(3));
+        await _client.RemoveAsync(_name, 3);
+        await caller.ResolvesAsync(Query, Entries.Url(2), Entries.Url(3));
+        _clock.Advance(TimeSpan.FromSeconds(290));
+        await CatchUpAsync(caller);
+
+        Assert.Equal([Entries.Url(2), Entries.Url(3)], await caller.ResolveAsync(Query));
+        Assert.Single(caller.Logged($"'{_name}' has no entry left"));
+        await AdvanceUntilAsync(async () => await caller.ResolveAsync(Query) is []);
+    }
+
+    [Fact]
+    public async Task A_registration_ends_the_use_of_the_last_addresses()
+    {
+        await _client.AddAsync(_name, 1);
+        await using var caller = await CallerAsync();
+        await CatchUpAsync(caller);
+        await _client.RemoveAsync(_name, 1);
+        await CatchUpAsync(caller);
+
+        await _client.AddAsync(_name, 2);
+        await caller.ResolvesAsync(Query, Entries.Url(2));
+        await _client.RemoveAsync(_name, 2);
+        await CatchUpAsync(caller);
+
+        Assert.Equal([Entries.Url(2)], await caller.ResolveAsync(Query));
+    }
+
+    [Fact]
+    public async Task No_list_shows_a_part_of_a_transaction()
+    {
+        await using var caller = await CallerAsync();
+        var writing = Task.Run(async () =>
+        {
+            for (var port = 2; port <= 100; port += 2)
+            {
+                await _client.CommitAsync(new Transaction().Then(
+                    Step.Put($"services/{_name}/a", Entries.Of(port)),
+                    Step.Put($"services/{_name}/b", Entries.Of(port + 1))));
+            }
+        });
+
+        while (!writing.IsCompleted)
+        {
+            var ports = (await caller.ResolveAsync(Query)).Select(url => new Uri(url).Port).Order().ToArray();
+            Assert.True(ports is [] || (ports is [var even, var odd] && even % 2 == 0 && odd == even + 1));
+            await Task.Yield();
+        }
+
+        await writing;
+        await caller.ResolvesAsync(Query, Entries.Url(100), Entries.Url(101));
+    }
+
+    [Fact]
+    public async Task YARP_calls_a_new_instance_after_Microsofts_resolver_has_dropped_the_idle_query()
+    {
+        var witness = new Witness();
+        await using var first = await App.ServiceAsync(node.Endpoints, _name);
+        await first.LogsAsync("Registered");
+        await using var gateway = await App.GatewayAsync(node.Endpoints, _name, builder => builder.Services
+            .AddSingleton<TimeProvider>(_clock).AddSingleton<IServiceEndpointProviderFactory>(witness));
+        Assert.Equal(first.Url, await App.Plain.GetStringAsync($"{gateway.Url}/who"));
+        await AdvanceUntilAsync(() => Task.FromResult(witness.IsDisposed));
+
+        await using var second = await App.ServiceAsync(node.Endpoints, _name);
+
+        await Wait.UntilAsync("a call of the new instance", Wait.Usual, async () =>
+            await App.Plain.GetStringAsync($"{gateway.Url}/who") == second.Url);
+    }
+
+    private Task<App> CallerAsync() => App.CallerAsync(
+        node.Endpoints, [_name, _marker], builder => builder.Services.AddSingleton<TimeProvider>(_clock));
+
+    private async Task<IChangeToken> TokenAsync(App caller) =>
+        (await caller.Get<ServiceEndpointResolver>().GetEndpointsAsync(Query, default)).ChangeToken;
+
+    /// <summary>
+    /// Waits until the caller has handled all earlier writes. The second round begins after the first has ended.
+    /// </summary>
+    private async Task CatchUpAsync(App caller)
+    {
+        for (var round = 0; round < 2; round++)
+        {
+            _markers++;
+            await _client.PutAsync($"services/{_marker}/a", Entries.Of(_markers));
+            await caller.ResolvesAsync($"http://{_marker}", Entries.Url(_markers));
+        }
+    }
+
+    private Task AdvanceUntilAsync(Func<Task<bool>> holds) => Wait.UntilAsync("a timer", Wait.Usual, () =>
+    {
+        _clock.Advance(TimeSpan.FromSeconds(10));
+        return holds();
+    });
+
+    /// <summary>A provider without endpoints, which shows when the resolver disposes a query's providers.</summary>
+    private sealed class Witness : IServiceEndpointProviderFactory, IServiceEndpointProvider
+    {
+        private volatile bool _isDisposed;
+
+        public bool IsDisposed => _isDisposed;
+
+        public bool TryCreateProvider(
+            ServiceEndpointQuery query, [NotNullWhen(true)] out IServiceEndpointProvider? provider)
+        {
+            provider = this;
+            return true;
+        }
+
+        public ValueTask PopulateAsync(IServiceEndpointBuilder endpoints, CancellationToken cancellationToken) =>
+            default;
+
+        public ValueTask DisposeAsync()
+        {
+            _isDisposed = true;
+            return default;
+        }
+    }
+}
