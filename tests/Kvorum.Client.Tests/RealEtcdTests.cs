@@ -20,6 +20,25 @@ public sealed class RealEtcdTests
         Assert.True(watch.IsCurrent, "The second batch came from a new stream, not from a progress notification.");
     }
 
+    /// <summary>etcd 3.4.23 sends a requested progress notification before a new watch's past events.</summary>
+    [Fact]
+    public async Task A_dictionary_gets_a_change_that_was_made_while_it_loaded()
+    {
+        using var etcd = await EtcdProcess.StartAsync();
+        using var client = new KvorumClient(Options(etcd.ClientUrl));
+
+        // etcd looks for past events every 100 ms, so they can also come first.
+        foreach (var name in Enumerable.Range(0, 10).Select(round => $"prices{round}"))
+        {
+            await client.PutAsync($"{name}/tea", "2");
+            var serializer = new WritingSerializer(() => client.PutAsync($"{name}/milk", "1"));
+
+            await using var prices = await DistributedDictionary<string>.OpenAsync(client, name, serializer);
+
+            await Wait.UntilAsync("the second entry", Wait.Usual, () => prices.ContainsKey("milk"));
+        }
+    }
+
     [Fact]
     public async Task A_queue_waits_keeps_its_order_delays_and_gives_up()
     {
@@ -140,4 +159,15 @@ public sealed class RealEtcdTests
         Endpoints = KvorumClientOptions.ParseEndpoints(endpoints),
         Timeout = Wait.Usual,
     };
+
+    /// <summary>Makes a write while the first value is deserialized, which is between the load and the watch.</summary>
+    private sealed class WritingSerializer(Func<Task> write) : IValueSerializer<string>
+    {
+        private readonly Lazy<Task> _written = new(write);
+
+        public Bytes Serialize(string value) => value;
+
+        public string Deserialize(Bytes bytes) =>
+            _written.Value.Wait(Wait.Usual) ? bytes.ToString() : throw new TimeoutException("The write did not end.");
+    }
 }

@@ -339,7 +339,7 @@ internal sealed class DictionaryCopy<TValue>
             Interlocked.Increment(ref _brokenTransfers);
         }
 
-        if (batch.Revision <= _snapshot.Revision)
+        if (batch.Changes.Count == 0 && batch.Revision <= _snapshot.Revision)
         {
             return; // Ignore an older revision, which a lagging node reports in its progress notifications.
         }
@@ -360,7 +360,8 @@ internal sealed class DictionaryCopy<TValue>
             update.Apply(change);
         }
 
-        Publish(update, batch.Revision, update.Changes);
+        // Older versions of etcd let a progress notification overtake the events before it (etcd-io/etcd#15220).
+        Publish(update, Math.Max(batch.Revision, _snapshot.Revision), update.Changes);
     }
 
     private void Publish(
