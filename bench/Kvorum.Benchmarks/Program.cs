@@ -17,6 +17,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["bucket"] = BucketScenario.RunAsync,
     ["compare-dotnext"] = DotNextComparison.RunAsync,
     ["compare-etcd"] = EtcdComparison.RunAsync,
+    ["discovery"] = DiscoveryScenario.RunAsync,
     ["engines"] = arguments => Task.FromResult(EnginesScenario.Run(arguments)),
     ["history-compaction"] = HistorySpaceScenario.RunCompactionAsync,
     ["history-cost"] = HistoryCostScenario.RunAsync,
