@@ -50,6 +50,11 @@ internal static class Gateway
         var stopping = app.Lifetime.ApplicationStopping;
         while (proxy.GetClusters().Single().Destinations.Count < 2 && !stopping.IsCancellationRequested)
         {
+            if (instances.HasFailure)
+            {
+                throw new InvalidOperationException("An instance has ended during its start; see its output above.");
+            }
+
             await Task.Delay(100);
         }
 

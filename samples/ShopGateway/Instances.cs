@@ -7,6 +7,18 @@ internal sealed class Instances(string cluster) : IDisposable
 {
     private readonly Dictionary<int, Process> _running = [];
 
+    /// <summary>Whether an instance has ended although nobody has stopped it.</summary>
+    public bool HasFailure
+    {
+        get
+        {
+            lock (_running)
+            {
+                return _running.Values.Any(process => process.HasExited);
+            }
+        }
+    }
+
     /// <summary>Starts an instance, unless it is running.</summary>
     public string Start(int number)
     {

@@ -76,21 +76,23 @@ public sealed class ChangeTests(SharedNode node)
     [Fact]
     public async Task No_list_shows_a_part_of_a_transaction()
     {
+        Task WriteAsync(int port) => _client.CommitAsync(new Transaction().Then(
+            Step.Put($"services/{_name}/a", Entries.Of(port)), Step.Put($"services/{_name}/b", Entries.Of(port + 1))));
+        await WriteAsync(2);
         await using var caller = await CallerAsync();
+        await caller.ResolvesAsync(Query, Entries.Url(2), Entries.Url(3));
         var writing = Task.Run(async () =>
         {
-            for (var port = 2; port <= 100; port += 2)
+            for (var port = 4; port <= 100; port += 2)
             {
-                await _client.CommitAsync(new Transaction().Then(
-                    Step.Put($"services/{_name}/a", Entries.Of(port)),
-                    Step.Put($"services/{_name}/b", Entries.Of(port + 1))));
+                await WriteAsync(port);
             }
         });
 
         while (!writing.IsCompleted)
         {
             var ports = (await caller.ResolveAsync(Query)).Select(url => new Uri(url).Port).Order().ToArray();
-            Assert.True(ports is [] || (ports is [var even, var odd] && even % 2 == 0 && odd == even + 1));
+            Assert.True(ports is [var even, var odd] && even % 2 == 0 && odd == even + 1);
             await Task.Yield();
         }
 

@@ -10,7 +10,7 @@ public sealed class RegistrationTests(SharedNode node)
     private readonly string _name = SharedNode.NewName();
 
     [Fact]
-    public async Task An_entry_returns_after_a_deletion_a_revocation_and_a_changed_value()
+    public async Task An_entry_returns_after_a_deletion_a_revocation_a_changed_value_and_a_put_without_a_lease()
     {
         await using var service = await App.ServiceAsync(node.Endpoints, _name);
         var first = await _client.ListedAsync(_name);
@@ -21,10 +21,13 @@ public sealed class RegistrationTests(SharedNode node)
         var third = await _client.ListedAsync(_name, after: second);
         var changed = await _client.PutAsync(first.Key, "x", new PutOptions { LeaseId = third.LeaseId });
         var fourth = await _client.ListedAsync(_name, after: third with { ModRevision = changed });
+        var unleased = await _client.PutAsync(first.Key, first.Text);
+        var fifth = await _client.ListedAsync(_name, after: fourth with { ModRevision = unleased });
 
         Assert.Equal(first.LeaseId, second.LeaseId);
         Assert.NotEqual(first.LeaseId, third.LeaseId);
-        Assert.All([second, third, fourth], entry => Assert.Equal(first.Text, entry.Text));
+        Assert.Equal(third.LeaseId, fifth.LeaseId);
+        Assert.All([second, third, fourth, fifth], entry => Assert.Equal(first.Text, entry.Text));
     }
 
     [Fact]

@@ -16,12 +16,13 @@ internal sealed class Registry(ILoggerFactory loggers, KvorumClient? client = nu
     public ILogger Logger { get; } = loggers.CreateLogger("Kvorum.ServiceDiscovery");
 
     /// <summary>
-    /// Waits until a second has passed since an attempt began. It adds up to 25% of jitter, so that processes which
+    /// Waits until a second has passed since an attempt began. It adds up to 250 ms of jitter, so that processes which
     /// lost the cluster together do not return together.
     /// </summary>
     public Task PauseAsync(long attemptedAt, CancellationToken cancel)
     {
-        var left = (RetryPause * (1 + (Random.Shared.NextDouble() / 4))) - Time.GetElapsedTime(attemptedAt);
-        return Task.Delay(left > TimeSpan.Zero ? left : TimeSpan.Zero, Time, cancel);
+        var left = RetryPause - Time.GetElapsedTime(attemptedAt);
+        var jitter = RetryPause * Random.Shared.NextDouble() / 4;
+        return Task.Delay(left > TimeSpan.Zero ? left + jitter : jitter, Time, cancel);
     }
 }

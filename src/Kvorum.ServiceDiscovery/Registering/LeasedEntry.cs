@@ -28,20 +28,28 @@ internal sealed class LeasedEntry(Registry registry, RegistrationSettings settin
     public async Task KeepAsync(string reason, CancellationToken stop)
     {
         var urls = string.Join(", ", entry.Urls);
+        var isReported = false; // A refused watch repeats the write every second.
         while (true)
         {
             var attemptedAt = registry.Time.GetTimestamp();
             try
             {
                 var (lease, revision) = await WriteAsync(stop).ConfigureAwait(false);
-                registry.Logger.Registered(Key, urls, reason);
-                _failures.Reset();
+                if (!isReported)
+                {
+                    registry.Logger.Registered(Key, urls, reason);
+                    _failures.Reset();
+                    isReported = true;
+                }
+
                 await CheckReachOnceAsync(stop).ConfigureAwait(false);
                 reason = await WaitForLossAsync(lease, revision, stop).ConfigureAwait(false);
+                isReported = false;
             }
             catch (KvorumRefusedException e) when (e.Reason == "NotFound" && _lease is not null)
             {
                 reason = "its lease had ended";
+                isReported = false;
                 DropLease();
             }
             catch (KvorumClientException e)
@@ -138,8 +146,9 @@ internal sealed class LeasedEntry(Registry registry, RegistrationSettings settin
         {
             await foreach (var batch in watch.WithCancellation(end.Token).ConfigureAwait(false))
             {
+                // An entry without a lease, as after an edit by hand, would outlive the instance.
                 var change = batch.Changes[^1];
-                if (change.IsDelete || change.Current.LeaseId == lease.Id)
+                if (change.IsDelete || change.Current.LeaseId == lease.Id || change.Current.LeaseId == 0)
                 {
                     return change.IsDelete ? "its key was deleted" : "its value was changed";
                 }

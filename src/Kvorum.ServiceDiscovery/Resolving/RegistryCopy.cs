@@ -18,7 +18,7 @@ internal sealed class RegistryCopy(Registry registry, string folder, string keyP
     public IReadOnlyDictionary<string, ListedService> Services { get; } =
         names.ToDictionary(name => name, name => new ListedService(registry, name, keyPrefix));
 
-    /// <summary>Completes when the first load has succeeded or failed, which the client's timeout limits.</summary>
+    /// <summary>Completes when the first load has succeeded or failed.</summary>
     public Task Attempted => _attempted.Task;
 
     /// <summary>
