@@ -11,7 +11,7 @@ public class AlarmTests
     private static readonly TxnOperation ReadInTxn = new() { Range = RangeQuery.Prefix(default) };
 
     [Fact]
-    public void Etcd_8_8_without_space_nothing_is_taken_that_grows_the_state()
+    public void The_space_alarm_refuses_every_command_that_grows_the_state()
     {
         using var test = Filled();
         Raise(test, Full);
@@ -45,7 +45,7 @@ public class AlarmTests
     }
 
     [Fact]
-    public void Etcd_8_8_a_corrupt_cluster_takes_nothing_but_leases_go_on()
+    public void The_corruption_alarm_refuses_commands_but_leases_still_renew_and_expire()
     {
         using var test = Filled();
         Raise(test, Corrupt);
@@ -73,7 +73,7 @@ public class AlarmTests
     }
 
     [Fact]
-    public void Etcd_8_8_the_last_alarm_of_a_kind_lifts_what_it_forbids()
+    public void Clearing_the_last_alarm_of_a_kind_lifts_its_restrictions()
     {
         using var test = Filled();
         Raise(test, Full);

@@ -59,7 +59,7 @@ public class DifferentialTests
     [InlineData(11)]
     [InlineData(12)]
     [InlineData(13)]
-    public void Etcd_4_12_a_transaction_that_only_reads_answers_on_a_view_as_in_the_log(int seed)
+    public void A_read_only_transaction_gives_the_same_result_on_a_view_as_through_the_log(int seed)
     {
         var commands = new CommandGenerator(seed);
         using var test = new TestMachine(engine: MemoryEngine.Create());

@@ -32,7 +32,7 @@ public abstract partial class EngineContractTests
     }
 
     [Fact]
-    public void Etcd_5_4_a_compaction_keeps_a_tombstone_at_its_revision_and_the_next_one_drops_it()
+    public void A_compaction_keeps_a_tombstone_at_its_revision_and_the_next_one_drops_it()
     {
         using var script = Script();
         script.Put("a", "1");

@@ -9,7 +9,7 @@ public class HashQueryTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    public void Etcd_5_6_it_is_equal_whatever_is_thrown_away_already(int seed)
+    public void The_hash_does_not_depend_on_how_much_compacted_history_has_been_removed(int seed)
     {
         using var lazy = new TestMachine(engine: MemoryEngine.Create());
         using var eager = new TestMachine(engine: MemoryEngine.Create());
@@ -43,7 +43,7 @@ public class HashQueryTests
     public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 20)];
 
     [Fact]
-    public void Etcd_8_9_it_changes_with_every_write_and_stays_for_an_old_revision()
+    public void The_hash_changes_with_every_write_and_stays_the_same_for_an_old_revision()
     {
         using var test = new TestMachine();
         var seen = new HashSet<uint>();

@@ -5,7 +5,7 @@ namespace Kvorum.Kv.Tests;
 public class LeaseTests
 {
     [Fact]
-    public void Etcd_7_12_a_checkpoint_shortens_what_was_not_renewed_since_and_is_in_snapshots()
+    public void A_checkpoint_shortens_only_leases_that_were_not_renewed_since_and_survives_a_snapshot()
     {
         using var test = new TestMachine();
         test.Apply(new LeaseGrant(1, 100));
@@ -42,7 +42,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_7_1_a_grant_uses_no_revision_and_an_id_is_granted_once()
+    public void A_grant_uses_no_revision_and_an_id_is_granted_once()
     {
         using var test = new TestMachine();
         Assert.Equal(new CommandResult(CommandStatus.Ok, 1, 10), Grant(test, 7));
@@ -51,7 +51,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_3_5_a_put_on_an_unknown_lease_changes_nothing()
+    public void A_put_on_an_unknown_lease_changes_nothing()
     {
         using var test = new TestMachine();
         Assert.Equal(new CommandResult(CommandStatus.LeaseNotFound, 1), Put(test, "a", lease: 9));
@@ -59,7 +59,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_4_13_a_transaction_with_a_put_on_an_unknown_lease_changes_nothing()
+    public void A_transaction_with_a_put_on_an_unknown_lease_changes_nothing()
     {
         using var test = new TestMachine();
         TxnOperation[] puts =
@@ -72,7 +72,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_7_8_a_revocation_deletes_the_keys_in_order_at_one_revision()
+    public void A_revocation_deletes_the_keys_in_order_at_one_revision()
     {
         using var test = new TestMachine();
         Grant(test, 7);
@@ -97,7 +97,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_3_6_a_put_moves_its_key_to_its_own_lease_or_off_all()
+    public void A_put_moves_its_key_to_the_given_lease_or_detaches_it()
     {
         using var test = new TestMachine();
         Grant(test, 7);
@@ -114,7 +114,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_3_4_a_put_that_keeps_the_lease_leaves_the_key_on_it()
+    public void A_put_that_keeps_the_lease_leaves_the_key_on_it()
     {
         using var test = new TestMachine();
         Grant(test, 7);
@@ -126,7 +126,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_3_3_a_put_that_keeps_the_value_writes_it_again()
+    public void A_put_that_keeps_the_value_writes_it_again()
     {
         using var test = new TestMachine();
         test.Put("a", "1");
@@ -138,7 +138,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_3_8_a_deleted_key_is_off_its_lease()
+    public void A_deleted_key_is_detached_from_its_lease()
     {
         using var test = new TestMachine();
         Grant(test, 7);
@@ -151,7 +151,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_7_11_a_lease_that_was_renewed_since_does_not_expire()
+    public void An_expiry_is_ignored_if_the_lease_was_renewed_in_the_meantime()
     {
         using var test = new TestMachine();
         Grant(test, 7);
@@ -167,7 +167,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_7_11_the_end_of_a_lease_counts_in_the_term_of_the_leader_that_saw_it_only()
+    public void An_expiry_from_the_leader_of_an_earlier_term_is_ignored()
     {
         using var test = new TestMachine();
         Grant(test, 7);
@@ -178,7 +178,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Etcd_7_3_an_unknown_lease_is_not_renewed()
+    public void An_unknown_lease_is_not_renewed()
     {
         using var test = new TestMachine();
         Assert.Equal(CommandStatus.LeaseNotFound, test.Apply(new LeaseRenew(7)).Status);

@@ -10,7 +10,7 @@ public class AutoCompactionPolicyTests
     private long _compacted;
 
     [Fact]
-    public void Etcd_5_5_periodic_keeps_the_history_of_the_time_and_compacts_every_hour()
+    public void Periodic_mode_keeps_the_retention_period_and_compacts_every_hour()
     {
         var clock = new AutoCompactionPolicy(10 * Hour, null, Second);
         var compactions = Run(clock, from: 0, to: 14 * Hour);
@@ -20,7 +20,7 @@ public class AutoCompactionPolicyTests
     }
 
     [Fact]
-    public void Etcd_5_5_periodic_with_less_than_an_hour_compacts_as_often_as_it_says()
+    public void Periodic_mode_with_a_retention_below_an_hour_compacts_once_per_period()
     {
         var clock = new AutoCompactionPolicy(5 * Minute, null, Second);
         var compactions = Run(clock, from: 0, to: 21 * Minute);
@@ -30,7 +30,7 @@ public class AutoCompactionPolicyTests
     }
 
     [Fact]
-    public void Etcd_5_5_by_revision_keeps_so_many_revisions_and_looks_every_five_minutes()
+    public void Revision_mode_keeps_the_given_number_of_revisions_and_checks_every_five_minutes()
     {
         var clock = new AutoCompactionPolicy(null, 1_000, Second);
         var compactions = Run(clock, from: 0, to: 31 * Minute);
@@ -39,7 +39,7 @@ public class AutoCompactionPolicyTests
     }
 
     [Fact]
-    public void Etcd_5_5_a_new_leader_goes_on_where_the_old_one_was_and_never_forgets_more()
+    public void A_new_leader_continues_the_schedule_and_keeps_the_whole_retention_period()
     {
         var (old, next) = (new AutoCompactionPolicy(Hour, null, Second), new AutoCompactionPolicy(Hour, null, Second));
         var first = Run(old, from: 0, to: 90 * Minute, follower: next);

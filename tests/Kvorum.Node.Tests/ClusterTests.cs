@@ -8,7 +8,7 @@ namespace Kvorum.Node.Tests;
 public sealed class ClusterTests
 {
     [Fact]
-    public async Task Etcd_8_8_a_node_that_may_hold_less_than_the_others_stops_puts_for_all()
+    public async Task The_node_with_the_smallest_quota_stops_puts_for_the_whole_cluster()
     {
         await using var cluster = await TestCluster.StartAsync(
             3,
@@ -54,7 +54,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public async Task Etcd_7_12_what_is_left_of_a_lease_survives_a_restart()
+    public async Task The_remaining_time_of_a_lease_survives_a_restart()
     {
         await using var cluster = await TestCluster.StartAsync(
             1, options => options with { LeaseCheckpointInterval = TimeSpan.FromMilliseconds(500) });
@@ -83,7 +83,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public async Task Etcd_5_5_history_is_compacted_by_itself_whoever_leads()
+    public async Task History_is_compacted_automatically_whichever_node_leads()
     {
         await using var cluster = await TestCluster.StartAsync(
             3, options => options with { HistoryAge = TimeSpan.FromMilliseconds(200) });

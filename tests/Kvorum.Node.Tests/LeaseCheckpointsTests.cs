@@ -16,7 +16,7 @@ public class LeaseCheckpointsTests
     public LeaseCheckpointsTests() => (_clock, _checkpoints) = Start();
 
     [Fact]
-    public void Etcd_7_12_what_is_left_of_a_long_lease_is_written_down_every_interval()
+    public void The_remaining_time_of_a_long_lease_is_checkpointed_every_interval()
     {
         Assert.Null(Tick(0, Term));
         OnChanged(new LeaseChange(1, 3_600, RenewedAt: 11));

@@ -46,7 +46,7 @@ public class LeaseExpiryTrackerTests
     }
 
     [Fact]
-    public void Etcd_7_12_a_checkpoint_tells_a_node_that_counts_anew_and_changes_nothing_for_the_others()
+    public void A_checkpoint_shortens_a_countdown_but_never_extends_it()
     {
         Lead(from: 0);
         _clock.OnChanged(new LeaseChange(1, 100, RenewedAt: 11));
@@ -68,14 +68,14 @@ public class LeaseExpiryTrackerTests
     }
 
     [Fact]
-    public void Etcd_7_11_who_does_not_lead_ends_nothing()
+    public void A_follower_expires_no_lease()
     {
         _clock.OnChanged(new LeaseChange(1, 2, RenewedAt: 11));
         Assert.Empty(Expired(at: 10_000, term: 0));
     }
 
     [Fact]
-    public void Etcd_7_12_a_new_leader_knows_what_is_left_and_waits_an_election_timeout()
+    public void A_new_leader_keeps_the_remaining_time_and_waits_an_election_timeout()
     {
         _clock.OnChanged(new LeaseChange(1, 2, RenewedAt: 11));
         Assert.Empty(Expired(at: 240, term: 0));

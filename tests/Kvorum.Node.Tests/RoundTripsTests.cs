@@ -14,7 +14,7 @@ public class RoundTripsTests
     public RoundTripsTests() => _trips = new RoundTrips(_time, _metrics, periodTicks: 100);
 
     [Fact]
-    public void Etcd_8_17_a_round_trip_goes_from_the_first_heartbeat_of_a_round_to_its_first_answer()
+    public void A_round_trip_goes_from_the_first_heartbeat_of_a_round_to_its_first_answer()
     {
         Send(round: 1);
         _time.Advance(TimeSpan.FromMicroseconds(300));

@@ -7,7 +7,7 @@ namespace Kvorum.Node.Tests;
 public class WatchHubTests
 {
     [Fact]
-    public void Etcd_6_5_a_watcher_without_a_start_is_told_what_comes_after_it()
+    public void A_watcher_without_a_start_revision_receives_only_later_events()
     {
         using var world = new WatchWorld();
         world.Put("a", "1");
@@ -43,7 +43,7 @@ public class WatchHubTests
     }
 
     [Fact]
-    public void Etcd_6_5_a_watcher_from_an_old_revision_is_told_all_from_there_on()
+    public void A_watcher_from_an_old_revision_receives_every_event_from_there_on()
     {
         using var world = new WatchWorld();
         world.Put("a", "1");
@@ -57,7 +57,7 @@ public class WatchHubTests
     }
 
     [Fact]
-    public void Etcd_6_5_a_watcher_from_a_future_revision_is_told_nothing_below_it()
+    public void A_watcher_from_a_future_revision_receives_no_earlier_event()
     {
         using var world = new WatchWorld();
         var watcher = world.Watch("a", "", 4);
@@ -71,7 +71,7 @@ public class WatchHubTests
     }
 
     [Fact]
-    public void Etcd_6_6_a_watcher_whose_start_is_compacted_hears_so()
+    public void A_watcher_is_told_that_its_start_revision_is_compacted()
     {
         using var world = new WatchWorld();
         world.Put("a", "1");
@@ -84,7 +84,7 @@ public class WatchHubTests
     }
 
     [Fact]
-    public void Etcd_6_6_a_start_that_is_compacted_but_not_yet_forgotten_is_refused_too()
+    public void A_compacted_start_revision_is_refused_even_before_its_history_is_removed()
     {
         using var world = new WatchWorld();
         using var other = world.Watch("b", "", 0);
@@ -100,7 +100,7 @@ public class WatchHubTests
 
     /// <summary>etcd #18089, #19179.</summary>
     [Fact]
-    public void Etcd_5_4_a_delete_at_the_compacted_revision_is_told()
+    public void A_delete_at_the_compacted_revision_is_delivered()
     {
         using var world = new WatchWorld();
         world.Put("a", "1");
@@ -113,7 +113,7 @@ public class WatchHubTests
     }
 
     [Fact]
-    public void Etcd_6_12_filters_leave_out_puts_or_deletes()
+    public void Filters_leave_out_puts_or_deletes()
     {
         using var world = new WatchWorld();
         var puts = world.Watch("a", "", 1, skipsDeletes: true);
@@ -126,7 +126,7 @@ public class WatchHubTests
     }
 
     [Fact]
-    public void Etcd_6_19_a_watcher_that_takes_nothing_holds_no_more_than_its_queue_and_loses_nothing()
+    public void A_watcher_that_reads_nothing_holds_no_more_than_its_queue_and_loses_nothing()
     {
         using var world = new WatchWorld();
         var slow = world.Watch("a", "", 0);
@@ -191,7 +191,7 @@ public class WatchHubTests
 
     /// <summary>Large values, few enough that the queue's own limit never comes into it.</summary>
     [Fact]
-    public void Etcd_6_19_a_slow_watcher_does_not_keep_old_events_in_memory()
+    public void A_slow_watcher_does_not_keep_old_events_in_memory()
     {
         using var world = new WatchWorld();
         var slow = world.Watch("a", "", 0);

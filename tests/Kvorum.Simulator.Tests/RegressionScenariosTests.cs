@@ -19,7 +19,7 @@ public class RegressionScenariosTests
     [InlineData(13766, 14370, 14571, 14685, 15220)]
     [InlineData(15271, 17247, 17529, 17780, 18089)]
     [InlineData(18667, 19179, 20221, 20271, 20418)]
-    public void Etcd_13_9_published_bugs_of_etcd_are_on_show(params int[] numbers)
+    public void Each_listed_bug_of_etcd_has_a_scenario(params int[] numbers)
     {
         var titles = string.Join('\n', RegressionScenarios.Names.Select(name => RegressionScenarios.Load(name).Title));
         Assert.All(numbers, number => Assert.Contains($"#{number}", titles, StringComparison.Ordinal));

@@ -9,7 +9,7 @@ public sealed class CheckPerfTests
     /// </summary>
     [Fact]
     [Trait("Campaign", "long")]
-    public async Task Etcd_13_2_the_performance_check_keeps_its_pace()
+    public async Task Etcdctl_check_perf_passes_its_throughput_check()
     {
         EtcdCtl.Require();
         await Cluster.RunAsync(3, async cluster =>

@@ -7,7 +7,7 @@ public sealed class EtcdCtlTests
     private const string Renewed = "keepalived with TTL(6)";
 
     [Fact]
-    public async Task Etcd_13_1_reads_writes_and_watches_go_on_when_the_leader_is_killed()
+    public async Task Reads_writes_and_watches_go_on_when_the_leader_is_killed()
     {
         EtcdCtl.Require();
         await Cluster.RunAsync(3, async cluster =>
@@ -33,7 +33,7 @@ public sealed class EtcdCtlTests
     }
 
     [Fact]
-    public async Task Etcd_13_1_a_lease_is_kept_alive_and_an_election_goes_on_when_the_leader_is_killed()
+    public async Task A_lease_is_kept_alive_and_an_election_goes_on_when_the_leader_is_killed()
     {
         EtcdCtl.Require();
         await Cluster.RunAsync(3, async cluster =>
@@ -61,7 +61,7 @@ public sealed class EtcdCtlTests
     }
 
     [Fact]
-    public async Task Etcd_13_1_a_lock_is_held_and_handed_over_when_the_leader_is_killed()
+    public async Task A_lock_is_held_and_handed_over_when_the_leader_is_killed()
     {
         EtcdCtl.Require();
         await Cluster.RunAsync(3, async cluster =>

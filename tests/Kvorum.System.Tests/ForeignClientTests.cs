@@ -10,7 +10,7 @@ public sealed class ForeignClientTests
 
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task Etcd_13_3_the_python_client_works_through_a_follower()
+    public async Task The_python_client_works_through_a_follower()
     {
         Assert.SkipUnless(await HasPythonClientAsync(), "python3-etcd3 (a Debian package) is not installed.");
         await Cluster.RunAsync(3, async cluster =>
@@ -30,7 +30,7 @@ public sealed class ForeignClientTests
     /// </summary>
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task Etcd_13_6_a_member_that_never_comes_is_added_updated_and_removed_while_another_is_paused()
+    public async Task A_member_that_never_comes_is_added_updated_and_removed_while_another_is_paused()
     {
         EtcdCtl.Require();
         await Cluster.RunAsync(3, async cluster =>
@@ -67,7 +67,7 @@ public sealed class ForeignClientTests
     /// <summary>etcdctl is the Go client with a command line.</summary>
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task Etcd_13_7_the_go_client_finds_all_nodes_mirrors_keeps_alive_and_never_sees_time_go_back()
+    public async Task The_go_client_finds_all_nodes_mirrors_keeps_alive_and_never_sees_time_go_back()
     {
         EtcdCtl.Require();
         await Cluster.RunAsync(3, async cluster =>

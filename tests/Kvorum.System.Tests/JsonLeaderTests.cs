@@ -15,7 +15,7 @@ public sealed class JsonLeaderTests
     private static readonly TimeSpan RenewalPeriod = TimeSpan.FromSeconds(1);
 
     [Fact]
-    public Task Etcd_13_4_a_leader_stays_when_the_nodes_leader_is_killed_and_is_replaced_when_it_dies_itself() =>
+    public Task An_elected_client_outlasts_the_clusters_leader_and_is_replaced_when_it_dies() =>
         Cluster.RunAsync(3, async cluster =>
         {
             var killed = await cluster.LeaderAsync();

@@ -16,7 +16,7 @@ public sealed class PauseTests
     private static readonly TimeSpan FailoverMax = TimeSpan.FromSeconds(2.5);
 
     [Fact]
-    public Task Etcd_2_14_a_leader_paused_for_ten_seconds_is_replaced_and_serves_nothing_old() => Cluster.RunAsync(3, async cluster =>
+    public Task A_paused_leader_is_replaced_and_serves_nothing_old() => Cluster.RunAsync(3, async cluster =>
     {
         var paused = await cluster.LeaderAsync();
         var others = cluster.Nodes.Where(node => node != paused).ToArray();

@@ -208,7 +208,7 @@ public sealed class ServeSettingsTests : IDisposable
     [InlineData("-1", long.MaxValue)]
     [InlineData("2147483648", 2_147_483_648L)]
     [InlineData("8GiB", 8L << 30)]
-    public void Etcd_8_8_the_quota_means_what_it_means_to_etcd(string quota, long? bytes) =>
+    public void The_backend_quota_has_the_same_meaning_as_in_etcd(string quota, long? bytes) =>
         Assert.Equal(bytes, Read(Flags(("quota-backend-bytes", quota))).ToServerOptions().EngineBytesMax);
 
     [Theory]
@@ -220,7 +220,7 @@ public sealed class ServeSettingsTests : IDisposable
     [InlineData("periodic", "250ms", 250L, null)]
     [InlineData("revision", "0", null, null)]
     [InlineData("revision", "1000", null, 1_000L)]
-    public void Etcd_5_5_the_retention_means_what_it_means_to_etcd(
+    public void The_compaction_retention_has_the_same_meaning_as_in_etcd(
         string mode, string retention, long? milliseconds, long? revisions)
     {
         var options = Read(Flags(("auto-compaction-mode", mode), ("auto-compaction-retention", retention)))
@@ -230,7 +230,7 @@ public sealed class ServeSettingsTests : IDisposable
     }
 
     [Fact]
-    public void Etcd_5_5_a_time_is_no_number_of_revisions()
+    public void A_duration_is_refused_as_the_retention_in_revision_mode()
     {
         var refused = Assert.Throws<UsageException>(() => Read(
             Flags(("auto-compaction-mode", "revision"), ("auto-compaction-retention", "1h"))));

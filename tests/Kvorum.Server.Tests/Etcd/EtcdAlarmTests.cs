@@ -6,7 +6,7 @@ using Action = Kvorum.Protocol.Etcd.AlarmRequest.Types.AlarmAction;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Lines 8.7, 8.8 and 8.16: alarms, on a node of their own because they stop the others' work.</summary>
+/// <summary>etcd's alarms, on a separate node because an alarm would fail the requests of other tests.</summary>
 public sealed class EtcdAlarmTests : IAsyncLifetime
 {
     private static readonly (GrpcStatusCode, string) NoSpace =
@@ -26,7 +26,7 @@ public sealed class EtcdAlarmTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_8_without_space_puts_are_refused_and_all_else_goes_on()
+    public async Task The_space_alarm_refuses_puts_while_other_requests_succeed()
     {
         await _etcd.PutAsync("a", "1");
         var lease = (await _etcd.GrantAsync(600)).ID;
@@ -62,7 +62,7 @@ public sealed class EtcdAlarmTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_8_in_a_corrupt_cluster_nothing_is_told_or_taken()
+    public async Task The_corruption_alarm_refuses_reads_and_writes()
     {
         var lease = (await _etcd.GrantAsync(600)).ID;
         await AlarmAsync(Action.Activate, 0, AlarmType.Corrupt);
@@ -90,7 +90,7 @@ public sealed class EtcdAlarmTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_7_and_8_16_status_and_health_tell_an_alarm()
+    public async Task Status_and_health_report_an_alarm()
     {
         var self = (await _etcd.StatusAsync()).Header.MemberId;
         await AlarmAsync(Action.Activate, self, AlarmType.Nospace);
@@ -108,7 +108,7 @@ public sealed class EtcdAlarmTests : IAsyncLifetime
 
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task Etcd_8_8_a_state_that_outgrows_its_quota_raises_the_alarm_and_etcdctl_lifts_it()
+    public async Task A_state_that_outgrows_its_quota_raises_the_alarm_and_etcdctl_lifts_it()
     {
         await _cluster.Servers[0].StopAsync();
         const int Quota = 4 << 20;

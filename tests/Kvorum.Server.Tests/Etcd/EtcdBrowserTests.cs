@@ -33,7 +33,7 @@ public sealed class EtcdBrowserTests : IAsyncLifetime
     [InlineData(Stranger, "GET", "/v1/kv/k", 200, false)] // And its page may not read the answer.
     [InlineData(Stranger, "OPTIONS", "/v3/kv/range", 501, false)]
     [InlineData(null, "POST", "/v3/kv/range", 200, false)]
-    public async Task Etcd_11_12_a_page_of_another_origin_may_use_the_port_when_it_is_named(
+    public async Task A_page_of_another_origin_may_use_the_port_if_its_origin_is_allowed(
         string? origin, string method, string path, int status, bool isAllowed)
     {
         using var request = new HttpRequestMessage(new HttpMethod(method), _cluster.Url(1, path));
@@ -98,7 +98,7 @@ public sealed class EtcdBrowserTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_11_12_a_watch_over_a_websocket_tells_each_event_in_a_message()
+    public async Task A_watch_over_a_websocket_sends_each_event_in_a_message()
     {
         using var socket = await OpenAsync(Friend);
         await SendAsync(socket, """{"create_request":{"key":"aw==","start_revision":"1"}}""");
@@ -115,7 +115,7 @@ public sealed class EtcdBrowserTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_11_12_what_is_no_request_ends_the_socket_with_a_reason()
+    public async Task A_malformed_request_closes_the_websocket_with_a_reason()
     {
         using var socket = await OpenAsync(origin: null);
         await SendAsync(socket, "{no");
@@ -125,7 +125,7 @@ public sealed class EtcdBrowserTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_11_12_a_strangers_page_gets_no_websocket()
+    public async Task A_page_of_an_unlisted_origin_is_refused_a_websocket()
     {
         var refused = await Assert.ThrowsAsync<WebSocketException>(() => OpenAsync(Stranger));
         Assert.Contains("403", refused.Message, StringComparison.Ordinal);

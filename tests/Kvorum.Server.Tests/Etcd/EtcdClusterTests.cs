@@ -38,7 +38,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_7_6_and_8_9_every_node_writes_reads_renews_and_has_the_same_hash()
+    public async Task Every_node_writes_reads_renews_and_has_the_same_hash()
     {
         foreach (var node in _nodes)
         {
@@ -66,7 +66,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_6_20_a_watch_goes_on_at_another_node_where_it_stopped()
+    public async Task A_watch_resumes_on_another_node_where_it_stopped()
     {
         var first = (await _nodes[0].PutAsync("w", "0")).Header.Revision;
         var next = first;
@@ -91,7 +91,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_13_the_leader_moves_where_it_is_sent_and_only_the_leader_sends_it()
+    public async Task Leadership_moves_to_the_given_member_and_only_the_leader_can_move_it()
     {
         var leader = Leader();
         var follower = (leader + 1) % 3;
@@ -107,7 +107,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_1_10_2_13_4_12_8_16_without_a_quorum_serializable_reads_go_on_and_who_wants_a_leader_hears()
+    public async Task Without_a_quorum_serializable_reads_succeed_and_calls_that_require_a_leader_fail()
     {
         await _nodes[0].PutAsync("q", "x");
         await _nodes[0].RevisionAsync();
@@ -157,7 +157,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_17_a_leader_measures_the_way_to_each_peer_and_back()
+    public async Task A_leader_measures_the_round_trip_to_each_peer()
     {
         var leader = Leader();
         var page = await _cluster.GetUntilAsync(leader + 1, "/metrics", page => _cluster.Servers
@@ -169,7 +169,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
 
     /// <summary>Five seconds and two election timeouts, as etcd: six here.</summary>
     [Fact]
-    public async Task Etcd_1_13_9_3_and_11_11_without_a_quorum_a_write_is_given_up_in_time()
+    public async Task Without_a_quorum_a_write_times_out()
     {
         await _nodes[0].PutAsync("q", "x");
         await _cluster.Servers[1].StopAsync();
@@ -191,7 +191,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
 
     /// <summary>etcd's learners refuse all but serializable reads; here every node takes every request.</summary>
     [Fact]
-    public async Task Etcd_8_6_a_learner_serves_whatever_it_is_asked()
+    public async Task A_learner_serves_reads_and_writes()
     {
         var options = Options(4);
         var url = options.ListenPeerUrls[0].AbsoluteUri.TrimEnd('/');
@@ -233,7 +233,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
     /// <summary>What those do who keep many objects here: pages of one revision, a watch from there on.</summary>
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task Etcd_13_8_five_thousand_objects_are_created_listed_by_pages_watched_and_compacted()
+    public async Task Five_thousand_objects_are_created_listed_by_pages_watched_and_compacted()
     {
         const int Objects = 5_000;
         const int PageSize = 500;
@@ -292,7 +292,7 @@ public sealed class EtcdClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_1_and_8_2_a_member_added_by_its_address_has_no_name_until_it_starts()
+    public async Task A_member_added_by_its_address_has_no_name_until_it_starts()
     {
         var options = Options(4);
         var url = options.ListenPeerUrls[0].AbsoluteUri.TrimEnd('/');

@@ -6,7 +6,7 @@ using Kvorum.Server.Tests.Lab;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Line 13.1: etcd's own command line, on three nodes and through each of them.</summary>
+/// <summary>etcdctl's commands work on a cluster of three nodes, through each of them.</summary>
 [Trait("Campaign", "sample")]
 public sealed class EtcdCtlTests : IAsyncLifetime
 {
@@ -25,7 +25,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Etcd_13_1_put_get_and_del_with_their_flags()
+    public async Task Put_get_and_del_honour_their_flags()
     {
         foreach (var node in new[] { 1, 2, 3 })
         {
@@ -51,7 +51,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_13_1_get_sorts_by_all_it_can_and_put_keeps_what_it_is_told_to()
+    public async Task Get_sorts_by_every_target_and_put_keeps_the_value_or_lease_on_request()
     {
         foreach (var node in new[] { 1, 2, 3 })
         {
@@ -86,7 +86,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_13_1_txn_compaction_and_defrag()
+    public async Task Txn_compaction_and_defrag_work_through_every_node()
     {
         const string Script = "value(\"t\") = \"1\"\nmod(\"none\") = \"0\"\n\nput t 2\nget t\n\nput t 3\n\n";
         foreach (var node in new[] { 1, 2, 3 })
@@ -108,7 +108,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_13_1_watch_from_now_from_an_old_revision_and_interactive()
+    public async Task Watch_delivers_old_and_new_events_also_in_interactive_mode()
     {
         foreach (var node in new[] { 1, 2, 3 })
         {
@@ -129,7 +129,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_13_1_lease_grant_renew_list_look_and_revoke()
+    public async Task A_lease_is_granted_renewed_inspected_listed_and_revoked()
     {
         var granted = await RunAsync(1, "lease", "grant", "100");
         var lease = granted.Split(' ')[1];
@@ -147,7 +147,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_12_7_and_13_1_lock_and_elect_hand_over_between_processes()
+    public async Task Lock_and_elect_hand_over_between_processes()
     {
         using var first = EtcdCtl.StartInteractive(Endpoint(1), "lock", "m");
         var key = await LineAsync(first);
@@ -179,7 +179,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_13_1_members_endpoints_leader_and_alarms()
+    public async Task The_commands_for_members_endpoints_leadership_and_alarms_work()
     {
         var all = string.Join(',', Endpoint(1), Endpoint(2), Endpoint(3));
         var members = await RunAsync(1, "member", "list");
@@ -210,7 +210,7 @@ public sealed class EtcdCtlTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_13_1_users_and_roles_are_none()
+    public async Task A_new_cluster_has_no_users_or_roles_and_cannot_enable_authentication()
     {
         Assert.Equal("", await RunAsync(1, "user", "list"));
         Assert.Equal("", await RunAsync(1, "role", "list"));

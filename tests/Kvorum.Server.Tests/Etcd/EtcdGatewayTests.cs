@@ -4,12 +4,12 @@ using System.Text.Json;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Line 11 of the interface: the same as JSON.</summary>
+/// <summary>The JSON gateway serves etcd's API over HTTP, with etcd's encodings and errors.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdGatewayTests(EtcdNodeFixture node)
 {
     [Fact]
-    public async Task Etcd_11_1_and_11_2_put_and_range_speak_base64_and_numbers_as_texts()
+    public async Task Put_and_range_encode_bytes_as_base64_and_numbers_as_strings()
     {
         var (status, body) = await PostAsync("/v3/kv/put", """{"key":"MTEuMg==","value":"YmFy"}""");
         Assert.Equal(200, status);
@@ -32,13 +32,13 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
     [InlineData("/v3/kv/range")]
     [InlineData("/v3beta/kv/range")]
     [InlineData("/v3alpha/kv/range")]
-    public async Task Etcd_11_1_old_paths_are_the_same(string path)
+    public async Task The_older_paths_are_still_served(string path)
     {
         Assert.Equal(200, (await PostAsync(path, """{"key":"AA=="}""")).Status);
     }
 
     [Fact]
-    public async Task Etcd_11_3_names_numbers_and_base64_come_in_either_form()
+    public async Task Field_names_numbers_and_base64_are_accepted_in_either_form()
     {
         await PostAsync("/v3/kv/put", """{"key":"-_8=","value":""}"""); // 0xFB 0xFF
         foreach (var body in new[]
@@ -55,14 +55,14 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
     [Theory]
     [InlineData("")]
     [InlineData("{}")]
-    public async Task Etcd_11_3_a_missing_body_is_an_empty_request(string body)
+    public async Task A_missing_body_is_an_empty_request(string body)
     {
         Assert.Equal(200, (await PostAsync("/v3/lease/leases", body)).Status);
         Assert.Equal(400, (await PostAsync("/v3/kv/range", body)).Status);
     }
 
     [Fact]
-    public async Task Etcd_11_4_a_time_to_live_is_a_number_and_a_lease_a_text()
+    public async Task A_time_to_live_is_accepted_as_a_number_and_a_lease_id_as_a_string()
     {
         var (_, granted) = await PostAsync("/v3/lease/grant", """{"TTL":30}""");
         Assert.Equal("30", granted.GetProperty("TTL").GetString());
@@ -75,7 +75,7 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_11_5_a_compare_without_a_result_means_equal()
+    public async Task A_compare_without_a_result_means_equal()
     {
         const string Body = """
             {"compare":[{"key":"MTEuNQ==","target":"CREATE","create_revision":"0"}],
@@ -98,7 +98,7 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
     [InlineData("/v3/kv/range", """{"key":"AA==","revision":"99999999"}""", 400, 11,
         "etcdserver: mvcc: required revision is a future revision")]
     [InlineData("/v3/lease/revoke", """{"ID":"5"}""", 404, 5, "etcdserver: requested lease not found")]
-    public async Task Etcd_11_6_and_11_7_an_error_has_both_shapes_and_its_status(
+    public async Task An_error_has_the_fields_of_old_and_new_gateways_and_its_http_status(
         string path, string request, int expectedStatus, int code, string text)
     {
         var (status, body) = await PostAsync(path, request);
@@ -110,7 +110,7 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_11_9_a_renewal_answers_and_ends()
+    public async Task A_renewal_sends_one_response_and_ends_its_stream()
     {
         var (_, granted) = await PostAsync("/v3/lease/grant", """{"TTL":30}""");
         var id = granted.GetProperty("ID").GetString();
@@ -123,7 +123,7 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_11_8_and_11_10_a_watch_stays_open_and_tells_line_by_line()
+    public async Task A_watch_stays_open_and_sends_one_response_per_line()
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, node.Url("/v3/watch"))
         {
@@ -149,14 +149,14 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
     [InlineData("""{"key":"***"}""")]
     [InlineData("""{"key":"AA==","limit":"many"}""")]
     [InlineData("""{"key":"AA==","sort_order":"SIDEWAYS"}""")]
-    public async Task Etcd_11_13_malformed_json_is_an_invalid_argument(string request)
+    public async Task Malformed_json_is_an_invalid_argument(string request)
     {
         var (status, body) = await PostAsync("/v3/kv/range", request);
         Assert.Equal((400, 3), (status, body.GetProperty("code").GetInt32()));
     }
 
     [Fact]
-    public async Task Etcd_11_12_requests_follow_each_other_on_one_connection()
+    public async Task Requests_follow_each_other_on_one_connection()
     {
         var connections = 0;
         using var http = new HttpClient(new SocketsHttpHandler

@@ -4,7 +4,7 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Line 7 of the interface: leases.</summary>
+/// <summary>Leases are granted, renewed, revoked and expired as in etcd.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdLeaseTests(EtcdNodeFixture node)
 {
@@ -14,7 +14,7 @@ public class EtcdLeaseTests(EtcdNodeFixture node)
     private readonly EtcdClient _etcd = node.Client;
 
     [Fact]
-    public async Task Etcd_7_1_an_id_is_drawn_or_given_and_granted_once()
+    public async Task A_lease_id_is_generated_or_given_and_is_granted_only_once()
     {
         var drawn = await _etcd.GrantAsync(600);
         Assert.InRange(drawn.ID, 1, long.MaxValue);
@@ -25,7 +25,7 @@ public class EtcdLeaseTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_7_2_a_time_to_live_is_raised_to_the_least_and_refused_above_the_most()
+    public async Task A_time_to_live_is_raised_to_the_minimum_and_refused_above_the_maximum()
     {
         Assert.Equal(1, (await _etcd.GrantAsync(0)).TTL); // 1.5 election timeouts of 0.5 s, rounded up.
         Assert.Equal(9_000_000_000, (await _etcd.GrantAsync(9_000_000_000)).TTL);
@@ -35,7 +35,7 @@ public class EtcdLeaseTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_7_3_to_7_5_a_renewal_tells_the_time_granted_or_0_and_ends_with_its_requests()
+    public async Task A_renewal_returns_the_granted_time_or_0_and_its_stream_ends_with_the_requests()
     {
         var lease = (await _etcd.GrantAsync(600)).ID;
         using var stream = await _etcd.KeepAliveAsync();
@@ -53,7 +53,7 @@ public class EtcdLeaseTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_7_7_the_time_left_and_the_keys_are_told_and_minus_1_for_an_unknown_lease()
+    public async Task Time_to_live_returns_the_remaining_time_and_the_keys_or_minus_1_for_an_unknown_lease()
     {
         var lease = (await _etcd.GrantAsync(600)).ID;
         await _etcd.PutAsync("7.7b", "x", lease);
@@ -67,7 +67,7 @@ public class EtcdLeaseTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_7_8_a_revoked_lease_takes_its_keys_with_it_at_one_revision_and_in_their_order()
+    public async Task A_revoked_lease_takes_its_keys_with_it_at_one_revision_and_in_their_order()
     {
         var lease = (await _etcd.GrantAsync(600)).ID;
         foreach (var key in new[] { "7.8c", "7.8a", "7.8b" })
@@ -90,7 +90,7 @@ public class EtcdLeaseTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_7_9_a_lease_that_nobody_renews_ends_with_its_keys_and_not_too_early()
+    public async Task A_lease_that_nobody_renews_ends_with_its_keys_and_not_too_early()
     {
         using var watch = await _etcd.WatchAsync();
         await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("7.9") } });
@@ -107,7 +107,7 @@ public class EtcdLeaseTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_7_10_all_leases_are_listed()
+    public async Task All_leases_are_listed()
     {
         var lease = (await _etcd.GrantAsync(600)).ID;
         Assert.Contains(lease, (await _etcd.LeasesAsync()).Leases.Select(found => found.ID));

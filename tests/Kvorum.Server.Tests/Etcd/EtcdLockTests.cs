@@ -5,14 +5,14 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Line 12 of the interface: locks and elections that the server waits for.</summary>
+/// <summary>etcd's Lock and Election services, in which the server waits on the client's behalf.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdLockTests(EtcdNodeFixture node)
 {
     private readonly EtcdClient _etcd = node.Client;
 
     [Fact]
-    public async Task Etcd_12_1_a_lock_is_a_key_with_its_lease_in_its_name()
+    public async Task A_lock_is_a_key_with_its_lease_in_its_name()
     {
         var lease = (await _etcd.GrantAsync(600, 0xABC12)).ID;
         var locked = await LockAsync("12.1", lease);
@@ -24,7 +24,7 @@ public class EtcdLockTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_12_2_without_a_lease_one_of_60_s_is_granted_and_an_unknown_one_is_refused()
+    public async Task A_lock_without_a_lease_gets_one_of_60_s_and_an_unknown_lease_is_refused()
     {
         var locked = await LockAsync("12.2", lease: 0);
         var row = Assert.Single((await _etcd.GetAsync(Text(locked.Key))).Kvs);
@@ -36,7 +36,7 @@ public class EtcdLockTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_12_3_the_same_lease_locks_twice_and_who_gives_up_leaves_the_queue()
+    public async Task The_same_lease_locks_twice_and_a_cancelled_waiter_leaves_the_queue()
     {
         var lease = (await _etcd.GrantAsync(600)).ID;
         var first = await LockAsync("12.3", lease);
@@ -95,7 +95,7 @@ public class EtcdLockTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_12_4_unlocking_what_is_not_locked_is_well()
+    public async Task Unlocking_a_lock_that_is_not_held_succeeds()
     {
         await UnlockAsync(Bytes("12.4/none"));
     }
@@ -103,7 +103,7 @@ public class EtcdLockTests(EtcdNodeFixture node)
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Etcd_12_5_the_next_one_in_line_gets_the_lock(bool isRevoked)
+    public async Task The_next_one_in_line_gets_the_lock(bool isRevoked)
     {
         var name = $"12.5{isRevoked}";
         var leases = new[]
@@ -125,7 +125,7 @@ public class EtcdLockTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_12_6_a_leader_is_elected_proclaims_and_resigns_and_observers_see_it()
+    public async Task A_leader_is_elected_proclaims_and_resigns_and_observers_see_it()
     {
         using var observer = await _etcd.Grpc.OpenAsync("/v3electionpb.Election/Observe", LeaderResponse.Parser);
         await observer.WriteAsync(new LeaderRequest { Name = Bytes("12.6") });
@@ -153,7 +153,7 @@ public class EtcdLockTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_12_6_a_leader_must_be_named()
+    public async Task Proclaim_and_resign_require_the_leader_field()
     {
         var missing = (GrpcStatusCode.Unknown, "\"leader\" field must be provided");
         Assert.Equal(missing, await FailureOfAsync(ProclaimAsync(null, "")));

@@ -7,14 +7,14 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Lines 8 to 10 of the interface: what operators ask, and Auth while it is disabled.</summary>
+/// <summary>etcd's Cluster and Maintenance services, its HTTP probes, and Auth while it is disabled.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdOperatorTests(EtcdNodeFixture node)
 {
     private readonly EtcdClient _etcd = node.Client;
 
     [Fact]
-    public async Task Etcd_0_9_what_is_not_there_is_unimplemented()
+    public async Task An_unknown_method_or_service_is_unimplemented()
     {
         foreach (var (path, detail) in new[]
         {
@@ -29,7 +29,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_0_8_the_health_service_serves()
+    public async Task The_grpc_health_service_reports_serving()
     {
         const string Check = "/grpc.health.v1.Health/Check";
         foreach (var service in new[] { "", "etcdserverpb.KV" })
@@ -69,7 +69,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_1_4_and_8_1_the_members_are_told_without_a_revision()
+    public async Task The_member_list_has_no_revision_in_its_header()
     {
         foreach (var isLinearizable in new[] { false, true })
         {
@@ -90,7 +90,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     [InlineData("ftp://127.0.0.1:1")]
     [InlineData("http://127.0.0.1")]
     [InlineData("http://127.0.0.1:1/path")]
-    public async Task Etcd_8_2_a_malformed_peer_url_is_refused(params string[] urls)
+    public async Task A_malformed_peer_url_is_refused(params string[] urls)
     {
         var expected = (GrpcStatusCode.InvalidArgument, "etcdserver: given member URLs are invalid");
         Assert.Equal(expected, await FailureOfAsync(CallAsync(
@@ -101,7 +101,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_8_2_a_peer_url_belongs_to_one_member()
+    public async Task A_peer_url_belongs_to_one_member()
     {
         var list = await CallAsync("Cluster/MemberList", new MemberListRequest(), MemberListResponse.Parser);
         Assert.Equal(
@@ -112,7 +112,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_8_3_to_8_5_members_are_added_updated_and_removed_by_their_ids()
+    public async Task Members_are_added_updated_and_removed_by_their_ids()
     {
         var learner = await AddAsync("http://127.0.0.1:9", isLearner: true);
         Assert.Equal(
@@ -144,7 +144,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_8_7_status_tells_a_version_that_clients_can_read()
+    public async Task Status_reports_a_version_that_clients_can_parse()
     {
         await _etcd.PutAsync("8.7", "x");
         var status = await CallAsync("Maintenance/Status", new StatusRequest(), StatusResponse.Parser);
@@ -157,7 +157,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_1_5_and_8_13_defragment_answers_without_a_header_and_leadership_needs_another_voter()
+    public async Task Defragment_responds_without_a_header_and_moving_the_leader_needs_another_voter()
     {
         var done = await CallAsync("Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser);
         Assert.Null(done.Header);
@@ -168,7 +168,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_8_8_there_is_no_alarm()
+    public async Task A_healthy_node_lists_no_alarm()
     {
         var alarms = await CallAsync("Maintenance/Alarm", new AlarmRequest(), AlarmResponse.Parser);
         Assert.Empty(alarms.Alarms);
@@ -176,7 +176,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_8_9_a_hash_stays_with_its_revision()
+    public async Task The_hash_of_a_revision_does_not_change()
     {
         var first = (await _etcd.PutAsync("8.9", "1")).Header.Revision;
         var before = await HashAsync(first);
@@ -197,7 +197,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_8_14_nothing_can_be_downgraded()
+    public async Task A_downgrade_is_refused()
     {
         foreach (var (action, version, code, detail) in new[]
         {
@@ -216,7 +216,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_8_15_and_8_16_version_and_health_over_http()
+    public async Task Version_and_health_are_served_over_http()
     {
         Assert.Equal(
             """{"etcdserver":"3.5.24","etcdcluster":"3.5.0","storage":"3.5.0"}""",
@@ -227,7 +227,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_8_17_metrics_have_etcds_names_and_count_calls_and_watchers()
+    public async Task Metrics_have_etcds_names_and_count_calls_and_watchers()
     {
         await _etcd.PutAsync("8.17", "x");
         await FailureOfAsync(_etcd.PutAsync("", "x"));
@@ -253,7 +253,7 @@ public class EtcdOperatorTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_10_1_to_10_3_authentication_is_disabled_and_says_so()
+    public async Task Authentication_is_disabled_and_says_so()
     {
         var status = await CallAsync("Auth/AuthStatus", new AuthStatusRequest(), AuthStatusResponse.Parser);
         Assert.Equal((false, 1u), (status.Enabled, status.AuthRevision));

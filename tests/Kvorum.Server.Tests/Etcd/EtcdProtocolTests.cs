@@ -12,7 +12,7 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Lines 0, 1 and 9 of the interface: what holds for every call, and how calls fail.</summary>
+/// <summary>The rules that hold for every call of etcd's API, and the codes and texts of its errors.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdProtocolTests(EtcdNodeFixture node)
 {
@@ -25,7 +25,7 @@ public class EtcdProtocolTests(EtcdNodeFixture node)
 
     /// <summary>A message that cannot be read does nothing, but tells whether somebody would read it.</summary>
     [Fact]
-    public async Task Etcd_0_1_to_0_7_every_method_is_there()
+    public async Task Every_method_of_etcds_services_is_implemented()
     {
         FileDescriptor[] files =
             [RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor];
@@ -43,7 +43,7 @@ public class EtcdProtocolTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_1_1_and_1_8_revisions_begin_at_1_and_never_go_back()
+    public async Task Revisions_begin_at_1_and_never_go_back()
     {
         await using var cluster = new TestCluster(nodes: 1);
         using var client = new EtcdClient(cluster.Url(1, "/"));
@@ -61,7 +61,7 @@ public class EtcdProtocolTests(EtcdNodeFixture node)
 
     /// <summary>Clients ping to see that the server lives; some send many, and mean no harm.</summary>
     [Fact]
-    public async Task Etcd_1_12_pings_are_answered_and_end_no_connection()
+    public async Task Pings_are_answered_and_end_no_connection()
     {
         const int Pings = 50;
         using var socket = new TcpClient();
@@ -87,7 +87,7 @@ public class EtcdProtocolTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public void Etcd_1_14_and_9_3_what_a_node_refuses_or_does_not_know_has_etcds_texts()
+    public void Refusals_and_unknown_outcomes_have_etcds_codes_and_texts()
     {
         foreach (var (failure, code, text) in new (Exception, GrpcStatusCode, string)[]
         {
@@ -108,14 +108,14 @@ public class EtcdProtocolTests(EtcdNodeFixture node)
     [InlineData("etcd.example:2379")]
     [InlineData("localhost")]
     [InlineData("10.0.0.1:1,10.0.0.2:1")]
-    public async Task Etcd_1_16_whatever_name_the_client_calls_it_by(string authority)
+    public async Task A_call_is_served_whatever_its_authority_header_says(string authority)
     {
         Assert.NotEqual(0, (await _etcd.RangeAsync(new RangeRequest { Key = Bytes("1.16") }, ("host", authority)))
             .Header.Revision);
     }
 
     [Fact]
-    public async Task Etcd_8_18_a_read_of_the_key_health_tells_that_the_node_serves()
+    public async Task A_read_of_the_key_health_shows_that_the_node_serves()
     {
         Assert.Equal(0, (await _etcd.GetAsync("health")).Count);
     }
@@ -140,7 +140,7 @@ public class EtcdProtocolTests(EtcdNodeFixture node)
 
     [Theory]
     [MemberData(nameof(Failures))]
-    public async Task Etcd_9_1_a_failure_has_etcds_code_and_text(string which, GrpcStatusCode code, string text)
+    public async Task A_failure_has_etcds_code_and_text(string which, GrpcStatusCode code, string text)
     {
         using var server = new ComparedServer("Kvorum", node.Url("/"));
         var key = Bytes("9.1");

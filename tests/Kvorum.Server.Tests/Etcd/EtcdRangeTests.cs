@@ -4,14 +4,14 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Lines 1 and 2 of the interface: headers and ranges.</summary>
+/// <summary>Response headers and range reads behave as in etcd.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdRangeTests(EtcdNodeFixture node)
 {
     private readonly EtcdClient _etcd = node.Client;
 
     [Fact]
-    public async Task Etcd_1_2_ids_are_not_zero_and_stay_and_the_term_is_at_least_2_or_so()
+    public async Task Cluster_and_member_ids_are_constant_and_neither_they_nor_the_term_are_zero()
     {
         var first = (await _etcd.PutAsync("1.2", "x")).Header;
         var second = (await _etcd.GetAsync("1.2")).Header;
@@ -22,7 +22,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_1_3_every_write_answers_with_the_next_revision()
+    public async Task Every_write_answers_with_the_next_revision()
     {
         var before = await _etcd.RevisionAsync();
         Assert.Equal(before + 1, (await _etcd.PutAsync("1.3", "a")).Header.Revision);
@@ -31,7 +31,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_1_6_many_keys_make_one_revision_and_nothing_makes_none()
+    public async Task Deleting_many_keys_uses_one_revision_and_deleting_nothing_uses_none()
     {
         foreach (var key in new[] { "1.6a", "1.6b", "1.6c" })
         {
@@ -46,7 +46,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_1_7_a_failed_operation_uses_no_revision()
+    public async Task A_failed_operation_uses_no_revision()
     {
         var before = await _etcd.RevisionAsync();
         await FailureOfAsync(_etcd.PutAsync("1.7", "x", lease: 987_654));
@@ -55,7 +55,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_1_9_a_request_above_a_megabyte_and_a_half_is_too_large_and_hears_so()
+    public async Task A_request_above_a_megabyte_and_a_half_is_refused_as_too_large()
     {
         var failure = await FailureOfAsync(_etcd.PutAsync("1.9", new string('x', (1536 * 1024) + 1)));
         Assert.Equal((GrpcStatusCode.InvalidArgument, "etcdserver: request is too large"), failure);
@@ -63,7 +63,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_1_11_metadata_nobody_knows_is_passed_over()
+    public async Task Unknown_metadata_is_ignored()
     {
         var response = await _etcd.RangeAsync(
             new RangeRequest { Key = Bytes("1.11") }, ("client-api-version", "3.5.21"), ("x-else", "1"));
@@ -71,7 +71,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_1_15_http_1_1_and_http_2_share_the_port()
+    public async Task Http_1_1_and_http_2_share_the_port()
     {
         await _etcd.PutAsync("1.15", "x");
         using var response = await node.Http.GetAsync(node.Url("/livez"), GrpcClient.Cancel);
@@ -79,7 +79,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_1_an_empty_key_is_refused()
+    public async Task An_empty_key_is_refused()
     {
         Assert.Equal(
             (GrpcStatusCode.InvalidArgument, "etcdserver: key is not provided"),
@@ -87,7 +87,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_2_an_unknown_sort_is_refused()
+    public async Task An_unknown_sort_is_refused()
     {
         foreach (var request in new[]
         {
@@ -108,7 +108,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     [InlineData("2.3c", "2.3b", "")]
     [InlineData("2.3b", "2.3b", "")]
     [InlineData("2.3b", "2.3\xFF", "2.3b 2.3c")]
-    public async Task Etcd_2_3_a_range_is_half_open(string key, string end, string expected)
+    public async Task A_range_is_half_open(string key, string end, string expected)
     {
         foreach (var name in new[] { "2.3a", "2.3b", "2.3c" })
         {
@@ -121,7 +121,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_3_a_zero_byte_as_the_end_means_no_end()
+    public async Task A_zero_byte_as_the_end_means_no_end()
     {
         await _etcd.PutAsync("\xFE\xFE", "last");
         var fromKey = await _etcd.GetAsync("\xFE", "\0");
@@ -132,7 +132,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_4_keys_are_any_bytes_in_unsigned_order()
+    public async Task Keys_are_any_bytes_in_unsigned_order()
     {
         string[] keys = ["2.4\0", "2.4\x01", "2.4a", "2.4\x7F", "2.4\x80", "2.4\xFF"];
         foreach (var key in keys.Reverse())
@@ -146,7 +146,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_5_and_2_6_old_revisions_are_read_and_the_header_tells_the_current_one()
+    public async Task A_read_of_an_old_revision_has_the_current_one_in_its_header()
     {
         var first = (await _etcd.PutAsync("2.5", "old")).Header.Revision;
         var second = (await _etcd.PutAsync("2.5", "new")).Header.Revision;
@@ -159,7 +159,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_7_limit_more_count()
+    public async Task A_limit_truncates_the_rows_and_sets_more_but_does_not_change_the_count()
     {
         foreach (var key in new[] { "2.7a", "2.7b", "2.7c" })
         {
@@ -175,7 +175,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_8_pages_at_one_revision_are_one_picture()
+    public async Task Pages_at_one_revision_form_a_consistent_snapshot()
     {
         for (var i = 0; i < 10; i++)
         {
@@ -210,7 +210,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_9_every_target_sorts_both_ways_before_the_limit()
+    public async Task Every_target_sorts_both_ways_before_the_limit()
     {
         await _etcd.PutAsync("2.9a", "3");
         await _etcd.PutAsync("2.9b", "1");
@@ -236,7 +236,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_10_filters_by_revision_are_inclusive_and_do_not_change_the_count()
+    public async Task Filters_by_revision_are_inclusive_and_do_not_change_the_count()
     {
         var a = (await _etcd.PutAsync("2.10a", "x")).Header.Revision;
         var b = (await _etcd.PutAsync("2.10b", "x")).Header.Revision;
@@ -260,7 +260,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_11_keys_only_and_count_only()
+    public async Task Keys_only_omits_the_values_and_count_only_omits_the_rows()
     {
         var revision = (await _etcd.PutAsync("2.11", "value")).Header.Revision;
         var keys = await _etcd.RangeAsync(new RangeRequest { Key = Bytes("2.11"), KeysOnly = true });
@@ -271,7 +271,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_12_a_version_begins_at_1_and_again_after_a_delete()
+    public async Task A_version_begins_at_1_and_again_after_a_delete()
     {
         await _etcd.PutAsync("2.12", "x");
         await _etcd.PutAsync("2.12", "x");
@@ -283,7 +283,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_13_a_serializable_read_is_answered()
+    public async Task A_serializable_read_is_answered()
     {
         await _etcd.PutAsync("2.13", "x");
         var found = await _etcd.RangeAsync(new RangeRequest { Key = Bytes("2.13"), Serializable = true });
@@ -291,7 +291,7 @@ public class EtcdRangeTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_2_15_a_row_names_the_lease_it_had_at_that_revision()
+    public async Task A_row_names_the_lease_it_had_at_that_revision()
     {
         var lease = (await _etcd.GrantAsync(600)).ID;
         var on = (await _etcd.PutAsync("2.15", "x", lease)).Header.Revision;

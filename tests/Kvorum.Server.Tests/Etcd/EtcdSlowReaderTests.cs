@@ -57,7 +57,7 @@ public sealed class EtcdSlowReaderTests : IAsyncLifetime
 
     /// <summary>Each stream's events count twice, as such and as what is sent.</summary>
     [Fact]
-    public async Task Etcd_6_19_events_that_nobody_reads_take_no_more_memory_than_they_may()
+    public async Task Unread_events_stay_within_their_memory_limit()
     {
         await _etcd.PutAsync(new PutRequest { Key = Bytes("big"), Value = ByteString.CopyFrom(new byte[ValueBytes]) });
         var streams = new List<GrpcStream<WatchResponse>>();

@@ -6,14 +6,14 @@ using Target = Kvorum.Protocol.Etcd.Compare.Types.CompareTarget;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Line 4 of the interface: transactions.</summary>
+/// <summary>Transactions are validated, evaluated and answered as in etcd.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdTxnTests(EtcdNodeFixture node)
 {
     private readonly EtcdClient _etcd = node.Client;
 
     [Fact]
-    public async Task Etcd_4_1_a_branch_has_at_most_128_operations_a_nested_one_what_is_left()
+    public async Task A_branch_has_at_most_128_operations_and_a_nested_one_gets_the_remainder()
     {
         await _etcd.TxnAsync(Then([.. Enumerable.Range(0, 128).Select(i => Put($"4.1/{i}", "x"))]));
         var tooMany = (GrpcStatusCode.InvalidArgument, "etcdserver: too many operations in txn request");
@@ -28,7 +28,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_2_empty_keys_and_operations_are_refused()
+    public async Task Empty_keys_and_operations_are_refused()
     {
         foreach (var request in new[]
         {
@@ -50,7 +50,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_3_one_key_is_put_once_in_a_branch()
+    public async Task A_branch_may_put_a_key_only_once()
     {
         foreach (var request in new[]
         {
@@ -73,7 +73,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_4_all_compares_choose_the_branch()
+    public async Task The_success_branch_runs_only_if_all_compares_hold()
     {
         await _etcd.PutAsync("4.4", "x");
         var holds = Number(Target.Version, "4.4", Operator.Greater, 0);
@@ -89,7 +89,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_5_a_key_that_is_not_there_compares_as_0_and_its_value_as_nothing()
+    public async Task A_missing_key_compares_as_0_and_fails_every_compare_of_its_value()
     {
         foreach (var target in new[] { Target.Version, Target.Create, Target.Mod, Target.Lease })
         {
@@ -105,7 +105,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_6_a_compare_of_a_range_holds_for_every_key_in_it()
+    public async Task A_compare_of_a_range_holds_for_every_key_in_it()
     {
         await _etcd.PutAsync("4.6a", "x");
         await _etcd.PutAsync("4.6b", "y");
@@ -123,7 +123,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_7_every_comparison_with_every_target()
+    public async Task Every_comparison_works_with_every_target()
     {
         var lease = (await _etcd.GrantAsync(600)).ID;
         var created = (await _etcd.PutAsync("4.7", "m", lease)).Header.Revision;
@@ -152,7 +152,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_8_answers_come_in_order_and_kind()
+    public async Task Responses_match_the_operations_in_order_and_kind()
     {
         await _etcd.PutAsync("4.8", "before");
         var response = await _etcd.TxnAsync(Then(
@@ -171,7 +171,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
 
     /// <summary>Before the first write it is the revision of the state before.</summary>
     [Fact]
-    public async Task Etcd_4_9_each_answer_has_a_header_with_the_revision_it_ran_at_and_no_more()
+    public async Task The_header_of_each_response_has_only_the_revision_at_which_it_ran()
     {
         var before = (await _etcd.PutAsync("4.9", "before")).Header.Revision;
         var response = await _etcd.TxnAsync(Then(
@@ -192,7 +192,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_10_a_read_sees_the_writes_before_it()
+    public async Task A_read_sees_the_writes_before_it()
     {
         await _etcd.PutAsync("4.10", "before");
         var response = await _etcd.TxnAsync(Then(Range("4.10"), Put("4.10", "after"), Range("4.10"), Delete("4.10x")));
@@ -202,7 +202,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_11_and_4_12_a_transaction_that_writes_nothing_has_no_revision_of_its_own()
+    public async Task A_transaction_that_writes_nothing_has_no_revision_of_its_own()
     {
         var before = await _etcd.RevisionAsync();
         Assert.Equal(before, (await _etcd.TxnAsync(Then(Range("4.11")))).Header.Revision);
@@ -212,7 +212,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_12_a_transaction_that_only_reads_makes_no_log_entry()
+    public async Task A_transaction_that_only_reads_makes_no_log_entry()
     {
         await _etcd.PutAsync("4.12", "x");
         var compared = Then(Range("4.12"), Nest(Then(Range("4.12"))));
@@ -233,7 +233,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_12_a_transaction_that_only_reads_is_refused_like_any_other()
+    public async Task A_transaction_that_only_reads_is_refused_like_any_other()
     {
         var before = await _etcd.RevisionAsync();
         foreach (var operation in new[] { Range("4.12", before + 9), Nest(Then(Range("4.12", before + 9))) })
@@ -245,7 +245,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_13_what_fails_inside_fails_all()
+    public async Task A_failed_operation_fails_the_whole_transaction()
     {
         var before = await _etcd.RevisionAsync();
         foreach (var (operation, code, detail) in new[]
@@ -265,7 +265,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_13_of_several_failures_the_same_is_told_as_by_etcd()
+    public async Task Of_several_failures_the_same_one_is_reported_as_by_etcd()
     {
         var future = Range("4.13", long.MaxValue);
         RequestOp KeepValue(long lease) => new()
@@ -286,7 +286,7 @@ public class EtcdTxnTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_4_14_the_shapes_of_optimistic_writers()
+    public async Task An_optimistic_write_succeeds_at_the_expected_revision_and_otherwise_reads_the_key()
     {
         TxnRequest Write(long revision, string value) => new()
         {

@@ -5,7 +5,7 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Line 6 of the interface: watches.</summary>
+/// <summary>Watches are created, served and cancelled as in etcd.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdWatchTests(EtcdNodeFixture node)
 {
@@ -14,7 +14,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     private readonly EtcdClient _etcd = node.Client;
 
     [Fact]
-    public async Task Etcd_6_1_first_comes_created_with_the_current_revision()
+    public async Task The_first_response_confirms_the_creation_at_the_current_revision()
     {
         var before = await _etcd.RevisionAsync();
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("6.1") });
@@ -24,7 +24,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_2_ids_are_counted_or_chosen_and_never_doubled()
+    public async Task Watch_ids_are_assigned_or_chosen_and_a_duplicate_is_refused()
     {
         using var watch = await WatchAsync(
             new WatchCreateRequest { Key = Bytes("6.2") }, new WatchCreateRequest { Key = Bytes("6.2"), WatchId = 2 },
@@ -41,7 +41,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_3_many_watchers_share_a_stream()
+    public async Task Many_watchers_share_a_stream()
     {
         using var watch = await WatchAsync(
             new WatchCreateRequest { Key = Bytes("6.3a") },
@@ -84,7 +84,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_4_an_empty_range_is_refused()
+    public async Task An_empty_range_is_refused()
     {
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("6.4b"), RangeEnd = Bytes("6.4a") });
         var refused = await watch.NextAsync();
@@ -93,7 +93,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_4_an_empty_key_with_a_zero_end_is_everything()
+    public async Task An_empty_key_with_a_zero_end_watches_every_key()
     {
         using var watch = await WatchAsync(new WatchCreateRequest { RangeEnd = Bytes("\0") });
         await watch.NextAsync();
@@ -102,7 +102,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_5_a_start_in_the_past_tells_all_from_there_one_in_the_future_nothing_below()
+    public async Task A_watch_delivers_events_from_its_start_revision_on_whether_past_or_future()
     {
         var first = (await _etcd.PutAsync("6.5", "1")).Header.Revision;
         await _etcd.PutAsync("6.5", "2");
@@ -125,7 +125,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_6_a_start_below_the_compaction_is_cancelled_and_told_where_to_begin()
+    public async Task A_watch_from_a_compacted_revision_is_cancelled_and_told_where_to_begin()
     {
         var old = (await _etcd.PutAsync("6.6", "1")).Header.Revision;
         var compacted = (await _etcd.PutAsync("6.6", "2")).Header.Revision;
@@ -147,7 +147,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_7_a_start_below_0_is_refused_as_compacted()
+    public async Task A_negative_start_revision_is_refused_as_compacted()
     {
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("6.7"), StartRevision = -1 });
         var refused = await watch.NextAsync();
@@ -156,7 +156,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_8_a_revision_is_whole_without_fragments_and_cut_with_them()
+    public async Task A_large_revision_is_split_only_for_a_watcher_that_allows_fragments()
     {
         const int Keys = 20;
         using var watch = await WatchAsync(
@@ -202,7 +202,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_9_and_6_10_events_tell_the_row_and_a_delete_the_key_and_its_revision()
+    public async Task A_put_event_carries_the_row_and_a_delete_event_the_key_and_its_revision()
     {
         var created = (await _etcd.PutAsync("6.10", "1")).Header.Revision;
         await _etcd.PutAsync("6.10", "2");
@@ -223,7 +223,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_11_the_previous_row_is_told_but_for_a_creation()
+    public async Task An_event_carries_the_previous_row_unless_it_creates_the_key()
     {
         var start = (await _etcd.PutAsync("6.11", "1")).Header.Revision;
         await _etcd.PutAsync("6.11", "2");
@@ -237,7 +237,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_12_what_is_filtered_makes_no_empty_message()
+    public async Task A_filtered_event_causes_no_empty_response()
     {
         using var watch = await WatchAsync(
             new WatchCreateRequest
@@ -261,7 +261,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_13_a_cancelled_watcher_is_confirmed_once_an_unknown_one_is_not()
+    public async Task A_cancellation_is_confirmed_once_and_not_at_all_for_an_unknown_watcher()
     {
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("6.13") });
         await watch.NextAsync();
@@ -277,7 +277,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_13_a_watcher_that_compaction_ended_keeps_its_id_until_it_is_cancelled()
+    public async Task A_watcher_that_compaction_ended_keeps_its_id_until_it_is_cancelled()
     {
         var compacted = (await _etcd.PutAsync("6.13", "x")).Header.Revision;
         await _etcd.CompactAsync(compacted);
@@ -295,7 +295,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_14_a_watcher_that_asks_for_it_hears_how_far_it_is()
+    public async Task A_watcher_that_asks_for_progress_notifications_receives_them()
     {
         using var watch = await WatchAsync(
             new WatchCreateRequest { Key = Bytes("6.14"), ProgressNotify = true, WatchId = 5 });
@@ -314,7 +314,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_15_asked_for_progress_never_overtakes_events()
+    public async Task A_requested_progress_notification_never_overtakes_events()
     {
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("6.15"), RangeEnd = Bytes("6.16") });
         await watch.NextAsync();
@@ -372,7 +372,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_16_watchers_outlive_the_callers_half_of_the_stream()
+    public async Task Watchers_continue_after_the_caller_half_closes_the_stream()
     {
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("6.16") });
         watch.EndRequests();
@@ -382,7 +382,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_19_a_caller_that_reads_nothing_does_not_stop_the_others()
+    public async Task A_caller_that_reads_nothing_does_not_stop_the_others()
     {
         using var slow = await WatchAsync(new WatchCreateRequest { Key = Bytes("6.19") });
         using var quick = await WatchAsync(new WatchCreateRequest { Key = Bytes("6.19") });
@@ -401,7 +401,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_21_a_request_that_asks_for_nothing_is_passed_over()
+    public async Task An_empty_request_is_ignored()
     {
         using var watch = await _etcd.WatchAsync();
         await watch.WriteAsync(new WatchRequest());
@@ -410,7 +410,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_6_22_a_thousand_streams_and_ten_thousand_watchers_hear_of_a_key()
+    public async Task An_event_reaches_ten_thousand_watchers_of_one_stream_and_a_thousand_other_streams()
     {
         const int PerStream = 10_000;
         using var many = await _etcd.WatchAsync();

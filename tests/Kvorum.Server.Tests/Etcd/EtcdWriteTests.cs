@@ -4,14 +4,14 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 
 namespace Kvorum.Server.Tests.Etcd;
 
-/// <summary>Lines 3 and 5 of the interface: writes and compaction.</summary>
+/// <summary>Puts, deletes and compactions behave as in etcd.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdWriteTests(EtcdNodeFixture node)
 {
     private readonly EtcdClient _etcd = node.Client;
 
     [Fact]
-    public async Task Etcd_3_1_an_empty_key_is_refused_an_empty_value_is_not()
+    public async Task An_empty_key_is_refused_but_an_empty_value_is_not()
     {
         Assert.Equal(
             (GrpcStatusCode.InvalidArgument, "etcdserver: key is not provided"),
@@ -24,7 +24,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_3_2_the_previous_row_is_told_when_there_was_one()
+    public async Task A_put_returns_the_previous_row_if_there_was_one()
     {
         var request = new PutRequest { Key = Bytes("3.2"), Value = Bytes("a"), PrevKv = true };
         Assert.Null((await _etcd.PutAsync(request)).PrevKv);
@@ -34,7 +34,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_3_3_ignore_value_keeps_the_value()
+    public async Task Ignore_value_keeps_the_value()
     {
         var request = new PutRequest { Key = Bytes("3.3"), IgnoreValue = true };
         Assert.Equal(
@@ -50,7 +50,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_3_4_ignore_lease_keeps_the_lease()
+    public async Task Ignore_lease_keeps_the_lease()
     {
         var request = new PutRequest { Key = Bytes("3.4"), Value = Bytes("x"), IgnoreLease = true };
         Assert.Equal(
@@ -66,7 +66,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_3_5_an_unknown_lease_is_refused()
+    public async Task An_unknown_lease_is_refused()
     {
         Assert.Equal(
             (GrpcStatusCode.NotFound, "etcdserver: requested lease not found"),
@@ -74,7 +74,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_3_6_a_key_moves_to_another_lease_or_to_none()
+    public async Task A_key_moves_to_another_lease_or_to_none()
     {
         var first = (await _etcd.GrantAsync(600)).ID;
         var second = (await _etcd.GrantAsync(600)).ID;
@@ -89,7 +89,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_3_7_a_delete_counts_and_tells_what_it_deleted_when_asked()
+    public async Task A_delete_counts_its_keys_and_returns_them_on_request()
     {
         await _etcd.PutAsync("3.7a", "1");
         await _etcd.PutAsync("3.7b", "2");
@@ -102,7 +102,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_3_8_a_deleted_key_leaves_its_lease()
+    public async Task A_deleted_key_leaves_its_lease()
     {
         var lease = (await _etcd.GrantAsync(600)).ID;
         await _etcd.PutAsync("3.8", "x", lease);
@@ -114,14 +114,14 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_3_9_the_same_value_again_is_a_new_revision()
+    public async Task Putting_the_same_value_again_makes_a_new_revision()
     {
         var first = (await _etcd.PutAsync("3.9", "x")).Header.Revision;
         Assert.Equal(first + 1, (await _etcd.PutAsync("3.9", "x")).Header.Revision);
     }
 
     [Fact]
-    public async Task Etcd_5_1_a_revision_is_compacted_once_and_not_in_the_future()
+    public async Task Compacting_a_compacted_or_future_revision_is_refused()
     {
         var revision = (await _etcd.PutAsync("5.1", "x")).Header.Revision;
         Assert.Equal(
@@ -134,7 +134,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_5_2_the_newest_version_at_the_compacted_revision_stays()
+    public async Task The_newest_version_at_the_compacted_revision_stays()
     {
         await _etcd.PutAsync("5.2a", "1");
         var below = (await _etcd.PutAsync("5.2b", "1")).Header.Revision;
@@ -148,7 +148,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_5_3_a_compaction_leaves_the_revision_alone()
+    public async Task A_compaction_leaves_the_revision_alone()
     {
         var revision = (await _etcd.PutAsync("5.3", "x")).Header.Revision;
         Assert.Equal(revision, (await _etcd.CompactAsync(revision, isPhysical: true)).Header.Revision);
@@ -156,7 +156,7 @@ public class EtcdWriteTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_5_4_a_delete_at_the_compacted_revision_can_be_watched()
+    public async Task A_delete_at_the_compacted_revision_can_be_watched()
     {
         await _etcd.PutAsync("5.4", "x");
         var deleted = (await _etcd.DeleteAsync("5.4")).Header.Revision;

@@ -26,7 +26,7 @@ public sealed class TlsClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_1_15_http_2_and_http_1_1_are_negotiated_on_one_port()
+    public async Task Http_2_and_http_1_1_are_negotiated_on_one_port()
     {
         foreach (var protocol in new[] { SslApplicationProtocol.Http2, SslApplicationProtocol.Http11 })
         {
@@ -41,7 +41,7 @@ public sealed class TlsClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_13_5_every_interface_works_over_tls_and_through_every_node()
+    public async Task Every_interface_works_over_tls_and_through_every_node()
     {
         using var client = new EtcdClient(_cluster.Url(1, "/"), TlsClient.Open(_ours.Issue("client")));
         using var watch = await client.WatchAsync();
@@ -82,7 +82,7 @@ public sealed class TlsClusterTests : IAsyncLifetime
 
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task Etcd_13_5_etcdctl_works_with_its_own_authority_and_certificate()
+    public async Task Etcdctl_works_with_its_own_authority_and_certificate()
     {
         EtcdCtl.Require();
         var files = _ours.Issue("client");

@@ -7,7 +7,7 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 
-/// <summary>Line 8.12, as far as it needs no program of etcd's.</summary>
+/// <summary>Importing a snapshot reproduces its keys, revisions and leases. These tests need no etcd.</summary>
 public sealed partial class EtcdImportTests : IAsyncLifetime
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvorum-import-");
@@ -28,7 +28,7 @@ public sealed partial class EtcdImportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_12_nodes_that_begin_with_a_snapshot_wait_for_each_other_and_keep_it()
+    public async Task Nodes_that_begin_with_a_snapshot_wait_for_each_other_and_keep_it()
     {
         await ProposeAsync(new LeaseGrant(5, 600));
         await ProposeAsync(new Put("a"u8.ToArray(), "1"u8.ToArray()));
@@ -75,7 +75,7 @@ public sealed partial class EtcdImportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_12_nodes_that_began_with_other_files_are_of_other_clusters()
+    public async Task Nodes_that_import_different_snapshots_belong_to_different_clusters()
     {
         var clusters = new HashSet<ulong>();
         for (var node = 1; node <= 2; node++)
@@ -91,7 +91,7 @@ public sealed partial class EtcdImportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_12_a_directory_with_data_is_left_as_it_is()
+    public async Task An_import_refuses_a_directory_with_data_and_leaves_it_unchanged()
     {
         await SaveAsync();
         var options = _cluster.Options(1);
@@ -224,7 +224,7 @@ public sealed partial class EtcdImportTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Etcd_8_12_a_key_on_a_lease_that_does_not_exist_is_on_none()
+    public void An_import_detaches_a_key_whose_lease_does_not_exist()
     {
         var rows = new BucketRow[2];
         for (var i = 0; i < rows.Length; i++)

@@ -8,7 +8,7 @@ using static Kvorum.Server.Tests.Etcd.EtcdClient;
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 
 /// <summary>
-/// Line 8.11: etcd's own tools take a snapshot of Kvorum, and an etcd begun from it has the same keys, with their
+/// etcd's own tools take a snapshot of Kvorum, and an etcd begun from it has the same keys, with their
 /// history, and the same leases.
 /// </summary>
 [Trait("Campaign", "sample")]
@@ -40,7 +40,7 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_11_a_store_without_keys_is_saved_and_restored()
+    public async Task A_store_without_keys_is_saved_and_restored()
     {
         var snapshot = await SaveAsync(isLeader: true);
         Assert.Equal((0, 6), await StatusAsync(snapshot)); // Three members, and three rows of "meta".
@@ -52,7 +52,7 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Etcd_8_11_history_deletes_transactions_and_leases_are_restored(bool isLeader)
+    public async Task History_deletes_transactions_and_leases_are_restored(bool isLeader)
     {
         await WriteAsync(Leader, 400, seed: 1);
         var compacted = await Leader.RevisionAsync() - 150;
@@ -73,7 +73,7 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_11_a_hundred_thousand_keys_are_saved_while_writers_run()
+    public async Task A_hundred_thousand_keys_are_saved_while_writers_run()
     {
         for (var i = 0; i < 100_000; i += 100)
         {
@@ -128,7 +128,7 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_8_12_a_cluster_begins_with_the_snapshot_of_an_etcd()
+    public async Task A_cluster_begins_with_the_snapshot_of_an_etcd()
     {
         using var etcd = await EtcdProcess.RestoreAsync(await SaveAsync(isLeader: true));
         using var restored = new EtcdClient(etcd.Url);

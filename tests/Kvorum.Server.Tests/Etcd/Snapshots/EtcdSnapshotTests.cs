@@ -7,7 +7,7 @@ using Kvorum.Server.Etcd.Snapshots;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 
-/// <summary>Line 8.10: how a snapshot comes over the wire.</summary>
+/// <summary>A snapshot is streamed as blobs, followed by their SHA-256 hash.</summary>
 [Collection(EtcdNodeCollection.Name)]
 public class EtcdSnapshotTests(EtcdNodeFixture node)
 {
@@ -16,7 +16,7 @@ public class EtcdSnapshotTests(EtcdNodeFixture node)
     private readonly EtcdClient _etcd = node.Client;
 
     [Fact]
-    public async Task Etcd_8_10_blobs_then_their_hash_and_what_remains_falls_to_0()
+    public async Task A_snapshot_streams_blobs_and_then_their_hash_while_the_remaining_bytes_fall_to_0()
     {
         var put = await _etcd.PutAsync("8.10", new string('x', 1_000_000));
         using var stream = await OpenAsync();
@@ -47,7 +47,7 @@ public class EtcdSnapshotTests(EtcdNodeFixture node)
     }
 
     [Fact]
-    public async Task Etcd_8_10_the_gateway_streams_the_same()
+    public async Task The_json_gateway_also_streams_the_blobs_and_their_hash()
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, node.Url("/v3/maintenance/snapshot"))
         {

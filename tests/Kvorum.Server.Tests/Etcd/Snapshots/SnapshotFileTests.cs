@@ -24,7 +24,7 @@ public sealed class SnapshotFileTests : IDisposable
     [InlineData(RowSorter.BatchBytes)]
     [InlineData(10_000)]
     [InlineData(1)]
-    public async Task Etcd_8_11_rows_stand_by_revision_however_few_are_sorted_at_a_time(int batchBytes)
+    public async Task Rows_are_ordered_by_revision_whatever_the_size_of_a_sorted_batch(int batchBytes)
     {
         var chance = new Random(11);
         for (var i = 0; i < 2_000; i++)
@@ -81,7 +81,7 @@ public sealed class SnapshotFileTests : IDisposable
     }
 
     [Fact]
-    public async Task Etcd_8_11_an_empty_store_has_all_buckets()
+    public async Task An_empty_store_has_all_buckets()
     {
         var file = await ReadAsync(RowSorter.BatchBytes);
         Assert.Equal(
@@ -94,7 +94,7 @@ public sealed class SnapshotFileTests : IDisposable
     }
 
     [Fact]
-    public async Task Etcd_8_11_leases_stand_by_their_ids_as_bytes()
+    public async Task Leases_are_ordered_by_the_bytes_of_their_ids()
     {
         foreach (var id in new long[] { -1, 5, long.MinValue, long.MaxValue, 1 })
         {
