@@ -58,7 +58,12 @@ public sealed class PreVoteTests
     public void Pre_vote_needs_an_up_to_date_log()
     {
         var node = Started(term: 2, log: [1, 2]);
-        Assert.False(Sent<VoteReply>(node.Step(new Receive(Messages.RequestVote(2, 3, Id(1, 5), isPreVote: true))).Send, 2).Granted);
+
+        var behind = node.Step(new Receive(Messages.RequestVote(2, 3, Id(1, 5), isPreVote: true)));
+        Assert.False(Sent<VoteReply>(behind.Send, 2).Granted);
+
+        var upToDate = node.Step(new Receive(Messages.RequestVote(2, 3, Id(2, 2), isPreVote: true)));
+        Assert.True(Sent<VoteReply>(upToDate.Send, 2).Granted);
     }
 
     [Fact]

@@ -88,15 +88,22 @@ public sealed class AuditTests : IDisposable
     public async Task A_write_is_recorded_however_long_its_line_is()
     {
         await using var cluster = await StartAuditedAsync();
-        var read = new { request_range = new { key = Base64("app/" + new string('+', 1_000)) } };
+        var longKey = "app/" + new string('+', 1_000);
+        var read = new { request_range = new { key = Base64(longKey) } };
         var reads = new { request_txn = new { success = Enumerable.Repeat(read, 30) } };
         var put = new { request_put = new { key = Base64("app/price"), value = Base64("0") } };
 
         await cluster.OkAsync(
             Alice, "POST /v3/kv/txn", new { success = new[] { put }, failure = Enumerable.Repeat(reads, 25) });
 
-        await LabCluster.WaitAsync("the line", () => File.ReadAllText(_path).Contains("app/price"));
-        Assert.True(new FileInfo(_path).Length > 4 << 20);
+        await LabCluster.WaitAsync(
+            "the line's end", () => File.ReadAllText(_path).Split('\n')[..^1].Any(text => text.Contains("app/price")));
+        var line = Assert.Single(File.ReadLines(_path), text => text.Contains("app/price"));
+        Assert.True(line.Length > 4 << 20);
+        var operations = Assert.IsType<JsonArray>(JsonNode.Parse(line)?["operations"]);
+        Assert.Equal(
+            Enumerable.Repeat(longKey, 25 * 30).Prepend("app/price"),
+            operations.Select(operation => operation?["key"]?.ToString() ?? ""));
     }
 
     [Fact]
