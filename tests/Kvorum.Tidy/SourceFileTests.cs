@@ -5,6 +5,9 @@ namespace Kvorum.Tidy;
 
 public sealed class SourceFileTests
 {
+    /// <summary>Git for Windows refuses a full path of 260 characters. The rest is for the clone's folder.</summary>
+    private const int PathCharactersMax = 120;
+
     private static readonly SourceFile Shape = new("Shape.cs", """
         class Shape
         {
@@ -18,6 +21,11 @@ public sealed class SourceFileTests
             int Sides => 4;
         }
         """);
+
+    [Fact]
+    public void No_path_is_too_long_for_Git_on_Windows() => Findings.MustBeEmpty(
+        [.. Repository.Files("*").Where(path => path.Length > PathCharactersMax)],
+        $"A path has at most {PathCharactersMax} characters. Shorten it, or pack the fixture into an archive:");
 
     [Fact]
     public void Methods_are_measured_without_attributes_and_comments() =>

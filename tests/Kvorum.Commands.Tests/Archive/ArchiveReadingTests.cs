@@ -1,3 +1,5 @@
+using System.Formats.Tar;
+using System.IO.Compression;
 using Kvorum.Commands.Archive;
 using Kvorum.Server.Archive;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
@@ -259,8 +261,11 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
     [Fact]
     public void The_first_format_stays_readable()
     {
-        var folder = Repository.At("tests/Kvorum.Commands.Tests/Archive/Version1");
-        using var source = ArchiveSource.Open(folder, Path.Combine(folder, "key.txt"), timeline: null);
+        using var folder = new TemporaryDirectory();
+        using var file = File.OpenRead(Repository.At("tests/Kvorum.Commands.Tests/Archive/Version1.tar.gz"));
+        using var packed = new GZipStream(file, CompressionMode.Decompress);
+        TarFile.ExtractToDirectory(packed, folder.Path, overwriteFiles: false);
+        using var source = ArchiveSource.Open(folder.Path, folder.At("key.txt"), timeline: null);
 
         Assert.Equal(("one", "two"), (Restore(source, new PointInTime(2)), Restore(source, new PointInTime())));
     }
