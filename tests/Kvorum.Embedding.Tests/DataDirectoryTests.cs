@@ -41,7 +41,7 @@ public sealed class DataDirectoryTests
 
         using var root = new TemporaryDirectory();
         var method = $"*.{nameof(A_host_that_is_never_disposed_leaves_no_temporary_directory)}";
-        var program = Path.Combine(AppContext.BaseDirectory, "Kvorum.Embedding.Tests");
+        var program = KvorumProcess.BuiltProgram("Kvorum.Embedding.Tests");
         using var child = Process.Start(new ProcessStartInfo(program, ["--filter-method", method])
         {
             Environment = { [IsChild] = "1", ["TMPDIR"] = root.Path, ["TMP"] = root.Path },

@@ -48,7 +48,7 @@ public sealed class LedgerSampleTests : IDisposable
     }
 
     private KvorumProcess Start(int copy) => KvorumProcess.Start(
-        Path.Combine(AppContext.BaseDirectory, "ShopLedger"),
+        KvorumProcess.BuiltProgram("ShopLedger"),
         ["--copy", $"{copy}", "--port", $"{_port}", "--data", _folder.Path], new Dictionary<string, string>());
 
     private Task<string> BalancesAsync(int copy) => _http.GetStringAsync($"http://127.0.0.1:{_port + copy}/balances");

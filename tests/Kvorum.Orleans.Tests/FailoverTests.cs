@@ -133,7 +133,7 @@ public sealed class FailoverTests : IDisposable
     }
 
     private static KvorumProcess StartSilo(string endpoints, int port) => KvorumProcess.Start(
-        Path.Combine(AppContext.BaseDirectory, "Kvorum.Orleans.Tests"),
+        KvorumProcess.BuiltProgram("Kvorum.Orleans.Tests"),
         [
             "silo", endpoints, $"Port={port}", "Orleans:ServiceId=shop/ü", "Orleans:ClusterId=blue/1",
             .. ((string[])["Clustering", "Reminders", "GrainStorage:Default"]).SelectMany(section =>

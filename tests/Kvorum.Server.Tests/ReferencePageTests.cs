@@ -44,6 +44,8 @@ public sealed class ReferencePageTests
     [Fact]
     public async Task Every_metric_is_listed()
     {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux exports the metrics of file descriptors.");
+
         // An unreachable mirror is enough to export its metrics.
         await using var cluster = await MirrorCluster.StartAsync($"redis://127.0.0.1:{TestNode.FreePorts(1)[1]}");
         var lines = (await cluster.GetAsync(1, "/metrics")).Body.Split('\n').Select(line => line.Split(' ', 4));

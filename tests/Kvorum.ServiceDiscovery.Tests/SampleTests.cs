@@ -13,7 +13,7 @@ public sealed class SampleTests
         var port = FreePorts.Block(3);
         var url = Entries.Url(port);
         using var gateway = KvorumProcess.Start(
-            Path.Combine(AppContext.BaseDirectory, "ShopGateway"), ["--port", $"{port}", "--data", folder.At("data")],
+            KvorumProcess.BuiltProgram("ShopGateway"), ["--port", $"{port}", "--data", folder.At("data")],
             new Dictionary<string, string>());
         await Wait.UntilAsync(
             "the start", 3 * Wait.Usual, () => gateway.HasExited || gateway.Output.Contains("Ctrl-C"));

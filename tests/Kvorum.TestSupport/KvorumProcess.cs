@@ -37,7 +37,7 @@ public sealed partial class KvorumProcess : IDisposable
     /// <summary>The file named by KVORUM_PROGRAM, such as the native one, or the build beside this assembly.</summary>
     public static string Binary { get; } = Environment.GetEnvironmentVariable("KVORUM_PROGRAM") is [_, ..] named
         ? Path.GetFullPath(named)
-        : Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsWindows() ? "kvorum.exe" : "kvorum");
+        : BuiltProgram("kvorum");
 
     public static string Folder { get; } = Path.GetDirectoryName(Binary) ?? "/";
 
@@ -57,6 +57,10 @@ public sealed partial class KvorumProcess : IDisposable
 
     /// <summary>The last lines of stderr.</summary>
     public string Errors => Joined(_errors);
+
+    /// <summary>The path of a program beside this assembly. Windows adds no .exe to a name with a dot.</summary>
+    public static string BuiltProgram(string name) =>
+        Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsWindows() ? $"{name}.exe" : name);
 
     public static KvorumProcess Start(params string[] arguments) => Start(Binary, arguments, new Dictionary<string, string>());
 

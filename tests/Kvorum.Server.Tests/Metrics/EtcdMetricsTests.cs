@@ -45,7 +45,10 @@ public sealed class EtcdMetricsTests
         Assert.Equal(1, ValueOf(page, "etcd_server_version{server_version=\"3.5.24\"}"));
         Assert.Equal(1, ValueOf(page, "etcd_cluster_version{cluster_version=\"3.5\"}"));
         Assert.Equal(1, ValueOf(page, $"etcd_server_id{{server_id=\"{IdOf(0)}\"}}"));
-        Assert.True(ValueOf(page, "process_max_fds") >= ValueOf(page, "process_open_fds"));
+        if (OperatingSystem.IsLinux())
+        {
+            Assert.True(ValueOf(page, "process_max_fds") >= ValueOf(page, "process_open_fds"));
+        }
 
         var leader = cluster.Servers.FindIndex(server => server.Node.Status.Node == server.Node.Status.Leader);
         var follower = (leader + 1) % 3;

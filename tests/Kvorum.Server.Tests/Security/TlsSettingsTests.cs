@@ -71,6 +71,7 @@ public sealed class TlsSettingsTests : IDisposable
     [Fact]
     public async Task Versions_and_cipher_suites_are_enforced()
     {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Windows cannot choose cipher suites, and macOS lacks TLS 1.3.");
         var any = _certificates.Issue("node");
         var old = any with { Versions = SslProtocols.Tls12 };
         var aes128 = old with { CipherSuites = [TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256] };

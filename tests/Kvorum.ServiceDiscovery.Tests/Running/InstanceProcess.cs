@@ -14,7 +14,7 @@ internal sealed class InstanceProcess(params string[] settings) : IDisposable
     private readonly int _port = FreePorts.Block(2);
     private KvorumProcess? _process;
 
-    public static string Program { get; } = Path.Combine(AppContext.BaseDirectory, "Kvorum.ServiceDiscovery.Tests");
+    public static string Program { get; } = KvorumProcess.BuiltProgram("Kvorum.ServiceDiscovery.Tests");
 
     public string Url => Entries.Url(_port);
 
