@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Authentication;
 
 namespace Kvorum.Server;
 
@@ -42,6 +43,13 @@ internal static class OptionCheck
         RequireCertificate("listen-peer-urls", options.ListenPeerUrls, options.PeerTls, TlsFlags.Peers);
         RequireCertificate("listen-client-http-urls", options.ClientPort.HttpUrls, options.ClientTls, TlsFlags.Clients);
         RequireCertificate("listen-metrics-urls", options.ClientPort.MetricsUrls, options.ClientTls, TlsFlags.Clients);
+
+        // .NET 10 accepts at most TLS 1.2 on macOS (dotnet/runtime#1979). The program also runs on later runtimes.
+        if (OperatingSystem.IsMacOS() && Environment.Version.Major <= 10)
+        {
+            RequireServiceWithoutTls13(options);
+        }
+
         ValidateCluster(options);
         ValidateJoin(options);
         ValidateTimes(options);
@@ -103,6 +111,23 @@ internal static class OptionCheck
             $"a certificate and its --{flags.ClientKey}", "only one of them");
         Require(!flags.IsOfPeers || files is not { IsSelfSigned: true, CertificatePath: null, TrustedCaPath: not null },
             flags.Auto, $"no --{flags.TrustedCa}, which rejects self-signed peers", "one");
+    }
+
+    /// <summary>
+    /// Refuses a minimum of TLS 1.3 if it leaves the clients, or the other members, without a port that works.
+    /// </summary>
+    /// <exception cref="ArgumentException">The node could not serve without TLS 1.3.</exception>
+    public static void RequireServiceWithoutTls13(ServerOptions options)
+    {
+        var hasPeers = options.InitialCluster.Count > 1 || options.JoinUrls.Count > 0;
+        var isUnreachable = NeedTls13([.. options.ListenClientUrls, .. options.ClientPort.HttpUrls], options.ClientTls)
+            || (hasPeers && NeedTls13(options.ListenPeerUrls, options.PeerTls));
+        Require(!isUnreachable, "tls-min-version", "TLS1.2, the newest that .NET serves on macOS", "TLS1.3");
+
+#pragma warning disable CA5398 // This compares the operator's choice, and selects no version.
+        static bool NeedTls13(IReadOnlyList<Uri> urls, TlsFiles files) =>
+            files.Versions == SslProtocols.Tls13 && urls.All(SocketUrl.IsSecure);
+#pragma warning restore CA5398
     }
 
     private static TlsFiles Resolve(TlsFiles files, TlsFlags flags)

@@ -1,3 +1,5 @@
+using System.Security.Authentication;
+
 namespace Kvorum.Server.Tests.Hosting;
 
 public sealed class OptionCheckTests
@@ -177,6 +179,34 @@ public sealed class OptionCheckTests
         Refused(
             Good with { HistoryRevisions = 9, HistoryAge = TimeSpan.FromHours(1) },
             "--auto-compaction-retention: expected a time or a number of revisions, found 01:00:00 and 9.");
+    }
+
+    [Theory]
+    [InlineData("https", "http", 1, true)]
+    [InlineData("http", "https", 3, true)]
+    [InlineData("http", "http", 3, false)]
+    [InlineData("http", "https", 1, false)]
+    [InlineData("https,http", "http", 3, false)]
+    public void A_system_without_TLS_1_3_refuses_that_minimum_only_if_the_node_could_not_serve(
+        string clientSchemes, string peerScheme, int members, bool isRefused)
+    {
+        var options = Good with
+        {
+            ListenClientUrls = [.. clientSchemes.Split(',').Select(scheme => new Uri($"{scheme}://127.0.0.1:0"))],
+            ListenPeerUrls = [new Uri($"{peerScheme}://127.0.0.1:2380")],
+            InitialCluster = [.. Good.InitialCluster.Take(members)],
+        };
+        OptionCheck.RequireServiceWithoutTls13(options);
+#pragma warning disable CA5398 // The version is what is tested.
+        var newest = new TlsFiles { Versions = SslProtocols.Tls13 };
+#pragma warning restore CA5398
+
+        var error = Record.Exception(
+            () => OptionCheck.RequireServiceWithoutTls13(options with { ClientTls = newest, PeerTls = newest }));
+
+        const string Refusal =
+            "--tls-min-version: expected TLS1.2, the newest that .NET serves on macOS, found TLS1.3.";
+        Assert.Equal(isRefused ? Refusal : null, error?.Message);
     }
 
     private static ClusterMember Member(string name, int port) => new(name, new Uri($"http://127.0.0.1:{port}"));
