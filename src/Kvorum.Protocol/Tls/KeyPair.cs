@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Runtime.CompilerServices;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -15,6 +16,12 @@ public static class KeyPair
     /// The PEM labels of PKCS#8, PKCS#1 and SEC 1 keys. As in Go, all formats are tried regardless of the label.
     /// </summary>
     private static readonly string[] KeyLabels = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
+
+    /// <summary>
+    /// The certificates that have a key file. The references are weak, so that the garbage collector still deletes the
+    /// file of a certificate that was replaced.
+    /// </summary>
+    private static readonly ConditionalWeakTable<X509Certificate2, object?> Imported = new();
 
     /// <param name="certificates">The certificate, followed by its chain.</param>
     /// <param name="key">The private key's file, which may also be the certificates' file.</param>
@@ -42,19 +49,46 @@ public static class KeyPair
         }
         catch (Exception error) when (error is AuthenticationException or CryptographicException)
         {
-            throw certificates.Refusal(
+            throw WithProfileHint(certificates.Refusal(
                 "a certificate that this system's TLS library accepts (usually RSA of 2048 bits or more, or P-256, "
                     + "P-384 or P-521, and no SHA-1 signature)",
-                $"one that it refuses ({error.GetBaseException().Message.TrimEnd('.')})");
+                $"one that it refuses ({error.GetBaseException().Message.TrimEnd('.')})"));
+        }
+    }
+
+    /// <summary>
+    /// Deletes the files in which Windows keeps the loaded keys, and which .NET leaves in the user's profile at exit.
+    /// Call it last: no new connection can use these certificates afterwards. It does nothing on other systems.
+    /// </summary>
+    public static void DeleteKeyFiles()
+    {
+        foreach (var (certificate, _) in Imported)
+        {
+            certificate.Dispose();
         }
     }
 
     /// <summary>
     /// Reimports the certificate on Windows, where TLS runs in another process that cannot use an ephemeral key.
     /// </summary>
-    private static X509Certificate2 ForSystemTls(X509Certificate2 certificate) => OperatingSystem.IsWindows()
-        ? new X509Certificate2(certificate.Export(X509ContentType.Pkcs12))
-        : certificate;
+    private static X509Certificate2 ForSystemTls(X509Certificate2 certificate)
+    {
+        if (!OperatingSystem.IsWindows())
+        {
+            return certificate;
+        }
+
+        var imported = new X509Certificate2(certificate.Export(X509ContentType.Pkcs12));
+        Imported.Add(imported, null);
+        return imported;
+    }
+
+    /// <summary>Names a cause that Windows reports only as a missing file (dotnet/runtime#59329).</summary>
+    private static ArgumentException WithProfileHint(ArgumentException refusal) => OperatingSystem.IsWindows()
+        ? new ArgumentException(
+            $"{refusal.Message} Windows also refuses a valid key if the account's user profile is not loaded. "
+            + "In IIS, turn on 'Load User Profile'.")
+        : refusal;
 
     /// <summary>
     /// Tests the certificate by starting an in-memory handshake. OpenSSL enforces the system's security level only
@@ -167,9 +201,9 @@ public static class KeyPair
 
         if (!KeysOf(key).Any(block => block.Bytes is { } bytes && KeyLabels.Any(label => CanDecode(bytes, label))))
         {
-            return key.Refusal(
+            return WithProfileHint(key.Refusal(
                 "an RSA key with two primes, or an ECDSA key with a named curve and an uncompressed point",
-                "a key of another form, or a damaged one,");
+                "a key of another form, or a damaged one,"));
         }
 
         return chain.Skip(1).Any(other => WithKey(other, key) is not null)
