@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Net;
 using System.Net.NetworkInformation;
+using System.Net.Sockets;
 using System.Text;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
@@ -16,6 +18,8 @@ internal sealed class LocalNode : IDisposable
 
     /// <summary>The file that exists in a data directory once the node belongs to a cluster.</summary>
     public const string MemberFile = "member.json";
+
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromMilliseconds(500);
 
     private readonly CappedLog _log;
     private Process? _process;
@@ -66,9 +70,8 @@ internal sealed class LocalNode : IDisposable
 
     /// <summary>Whether some process listens on the node's port and has locked its data directory.</summary>
     /// <remarks>The port is looked up first, because probing the lock could make a starting node fail.</remarks>
-    public bool IsServed => HasData
-        && IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(at => at.Port == ClientUrl.Port)
-        && RunningCluster.IsLocked(Path.Combine(DataDir, "lock"));
+    public bool IsServed =>
+        HasData && HasListener(ClientUrl.Port) && RunningCluster.IsLocked(Path.Combine(DataDir, "lock"));
 
     /// <summary>Whether the process is suspended.</summary>
     public bool IsPaused { get; private set; }
@@ -272,6 +275,30 @@ internal sealed class LocalNode : IDisposable
             ? [process, Path.Combine(AppContext.BaseDirectory, "kvorum.dll")]
             : [process];
     }
+
+    /// <summary>Whether a loopback port accepts a connection, which is closed again without any data.</summary>
+    internal static bool AcceptsConnection(int port)
+    {
+        using var timeout = new CancellationTokenSource(ConnectTimeout);
+        try
+        {
+            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            socket.ConnectAsync(IPAddress.Loopback, port, timeout.Token).AsTask().GetAwaiter().GetResult();
+            return true;
+        }
+        catch (Exception error) when (error is SocketException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// Looks for a listener in the system's list. From macOS 27, that has only the caller's own listeners
+    /// (dotnet/runtime#133960), so macOS also tries to connect. Binding the port could make a starting node fail.
+    /// </summary>
+    private static bool HasListener(int port) =>
+        IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(at => at.Port == port)
+        || (OperatingSystem.IsMacOS() && AcceptsConnection(port));
 
     /// <summary>
     /// Returns RocksDB if all nodes with data use it, so that a node that lost its data gets the same engine. Otherwise
