@@ -40,7 +40,7 @@ public sealed class KvorumOptions
 
     /// <summary>
     /// Client URLs of a running cluster to join at the first start, including the prefix given to <c>MapKvorum</c>,
-    /// such as <c>http://10.0.0.1:5000/kvorum</c>. Startup waits up to 60 s for a response. Default: empty, which forms
+    /// such as <c>http://10.0.0.1:8080/kvorum</c>. Startup waits up to 60 s for a response. Default: empty, which forms
     /// a new cluster.
     /// </summary>
     public List<Uri> JoinUrls { get; } = [];
