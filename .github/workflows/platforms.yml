@@ -23,10 +23,10 @@ jobs:
       DOTNET_CLI_TELEMETRY_OPTOUT: 1
       DOTNET_NOLOGO: 1
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/checkout@v6
+      - uses: actions/setup-dotnet@v5
         with:
-          global-json-file: global.json
+          dotnet-version: 10.0.x # The newest SDK. global.json names only the oldest that works.
       - run: dotnet restore # Not locked: the lock files name packages of one SDK version.
       - run: dotnet build --no-restore
       - name: Run clusters of real processes
@@ -53,13 +53,13 @@ jobs:
           apt-get install -q -y --no-install-recommends \
             bzip2 ca-certificates curl git libicu72 netbase procps sudo tzdata xz-utils
           git config --system --add safe.directory '*' # The runner's user owns the checkout, and root clones it.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # The compatibility tests build earlier releases.
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/setup-dotnet@v5
         with:
           dotnet-version: 10.0.401 # The restore is locked, so this must be the SDK that wrote the lock files.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
