@@ -8,7 +8,7 @@ namespace Kvorum.Package.Tests;
 [Trait("Campaign", "sample")]
 public sealed partial class ExampleTests(PackageFeed feed)
 {
-    /// <summary>Pages on nodes inside of programs; all others are about clients.</summary>
+    /// <summary>Pages on embedded nodes. The README has both kinds of example; all others are about clients.</summary>
     private static readonly string[] NodePages =
         ["docs/guide/embedding.md", "src/Kvorum.Server/README.md", "src/Kvorum.Testing/README.md"];
 
@@ -89,8 +89,10 @@ public sealed partial class ExampleTests(PackageFeed feed)
     {
         var lines = example.Split('\n');
         var isAppHost = example.Contains("builder.AddProject<", StringComparison.Ordinal);
+        var isNode = NodePages.Contains(page)
+            || (page == "README.md" && example.Contains("IKvorum", StringComparison.Ordinal));
         var usings = lines.Where(line => Using().IsMatch(line))
-            .Concat(isAppHost ? ["using Aspire.Hosting;"] : NodePages.Contains(page) ? NodeUsings : ClientUsings)
+            .Concat(isAppHost ? ["using Aspire.Hosting;"] : isNode ? NodeUsings : ClientUsings)
             .Distinct();
         var rest = lines.Where(line => !Using().IsMatch(line)).ToList();
         var types = rest.FindIndex(line => Declaration().IsMatch(line));

@@ -81,7 +81,7 @@ public sealed class InstallationTests : IDisposable
 
     private async Task OrderTeaAsync()
     {
-        var source = UserPages.Examples("README.md").Single(example => example.Contains("\"orders\""))
+        var source = UserPages.Examples("README.md").Single(example => example.Contains("DistributedDictionary"))
             .Replace(":2379,", $":{_port},").Replace(":2389,", $":{_port + 10},")
             .Replace(":2399\"", $":{_port + 20};Timeout=60s\"");
         await File.WriteAllTextAsync(_user.Home.At("orders/Program.cs"), source);

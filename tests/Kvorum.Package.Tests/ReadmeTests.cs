@@ -2,21 +2,33 @@ using System.Text.RegularExpressions;
 
 namespace Kvorum.Package.Tests;
 
-/// <summary>The README from top to bottom, in a fresh clone. Only ports and timeouts differ from a reader's.</summary>
+/// <summary>The README from top to bottom, in a fresh clone, with other ports and timeouts than a reader's.</summary>
+/// <remarks>
+/// Only a long run compiles the server as a reader does. Any other takes the clone's Release build, which packing has
+/// left, and the samples that this checkout has built.
+/// </remarks>
 [Collection(PackageCollection.Name)]
 [Trait("Campaign", "sample")]
 public sealed class ReadmeTests(PackageFeed feed) : IDisposable
 {
+    private const string RunSample = "dotnet run --project samples/";
+
+    private static readonly string Run = Campaign.IsLong ? "dotnet run " : "dotnet run -c Release ";
+    private static readonly string BuildFolder = Campaign.IsLong ? "/bin/Debug/" : "/bin/Release/";
+
     private readonly NewUser _user = new();
     private readonly int _port = FreePorts.Block(30);
+    private readonly int _shopPort = FreePorts.Block(13);
+    private readonly int _gatewayPort = FreePorts.Block(3);
     private readonly List<KvorumProcess> _programs = [];
+    private readonly List<KvorumProcess> _samples = [];
     private string _exports = "";
 
     [Fact]
     public async Task The_first_command_runs_three_nodes_on_which_every_line_of_the_tour_works()
     {
         var blocks = TourBlocks();
-        var command = UserPages.Commands("README.md", "dotnet run -c").Split('#')[0];
+        var command = UserPages.Commands("README.md", "up --lab").Split('#')[0].Replace("dotnet run ", Run);
         using var up = _user.Start(feed.Clone, $"exec {NewUser.AsBuilt} {command} --port {_port}");
         try
         {
@@ -27,12 +39,13 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
                 await FollowAsync(block.Groups["language"].Value, block.Groups["text"].Value);
             }
 
+            Assert.Equal(2, _samples.Count);
             await ProgramsShareOrdersThroughALeaderKillAsync();
         }
         finally
         {
             // Killing 'dotnet run' would leave its program running.
-            List<KvorumProcess> running = [.. _programs, up];
+            List<KvorumProcess> running = [.. _samples, .. _programs, up];
             running.ForEach(process => process.Signal(KvorumProcess.SigTerm));
             await Task.WhenAll(running.Select(process => process.WaitForExitAsync(Wait.Usual)));
             await _user.RunAsync(feed.Clone, "rm -rf kvorum-data");
@@ -42,6 +55,7 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
     public void Dispose()
     {
         _programs.ForEach(program => program.Dispose());
+        _samples.ForEach(sample => sample.Dispose());
         _user.Dispose();
     }
 
@@ -49,7 +63,7 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
     private List<Match> TourBlocks()
     {
         var tour = Repository.Read("README.md").Split("\n## A tour\n")[1].Split("\n## ")[0];
-        tour = Regex.Replace(tour, "(?<=localhost:)23[789]9", port => $"{int.Parse(port.Value, null) - 2379 + _port}");
+        tour = Regex.Replace(tour, "(?<=localhost:)[0-9]+", port => $"{PortFor(int.Parse(port.Value, null))}");
         var blocks = Regex.Matches(tour, "(?s)```(?<language>[^\n]*)\n(?<text>.*?)```").ToList();
         var heading = tour.IndexOf("\n### Run it with Compose\n", StringComparison.Ordinal);
         var compose = Assert.Single(blocks, block => block.Index > heading);
@@ -57,12 +71,24 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
         return blocks[..^1];
     }
 
+    private int PortFor(int documented) => documented switch
+    {
+        2379 or 2389 or 2399 => documented - 2379 + _port,
+        >= 5001 and <= 5003 => documented - 5001 + _shopPort,
+        5100 => _gatewayPort,
+        _ => documented,
+    };
+
     private async Task FollowAsync(string language, string text)
     {
         if (language == "csharp")
         {
-            Assert.Empty(_programs); // Otherwise nothing would compile it.
-            await File.WriteAllTextAsync(_user.Home.At("orders/Program.cs"), text);
+            // The blocks after the dictionary's program are fragments, which ExampleTests compiles.
+            if (_programs.Count == 0)
+            {
+                await File.WriteAllTextAsync(_user.Home.At("orders/Program.cs"), text);
+            }
+
             return;
         }
 
@@ -72,7 +98,12 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
             var parts = line.Split(" # ", 2, StringSplitOptions.TrimEntries);
             if (line.StartsWith("export ", StringComparison.Ordinal))
             {
-                _exports += $"{line}\n";
+                _exports += line.Replace("/bin/Debug/", BuildFolder) + "\n";
+            }
+            else if (line.StartsWith(RunSample, StringComparison.Ordinal))
+            {
+                _samples.Add(StartSample(line[RunSample.Length..]));
+                await PrintsAsync(_samples[^1], "Ctrl-C");
             }
             else if (line.StartsWith("dotnet run ", StringComparison.Ordinal))
             {
@@ -85,6 +116,15 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
                 Assert.Matches($"(?s)^{expected}$", await RunAsync(parts[0]));
             }
         }
+    }
+
+    private KvorumProcess StartSample(string name)
+    {
+        var settings = $"--port {(name == "ShopGateway" ? _gatewayPort : _shopPort)} --data '{_user.Home.At(name)}'";
+        var built = Repository.At($"samples/{name}/bin/Debug/net10.0/{name}");
+        return !Campaign.IsLong && File.Exists(built)
+            ? _user.Start(_user.Home.Path, $"exec '{built}' {settings}")
+            : _user.Start(feed.Clone, $"exec {NewUser.AsBuilt} {Run}--project samples/{name} -- {settings}");
     }
 
     private async Task ProgramsShareOrdersThroughALeaderKillAsync()

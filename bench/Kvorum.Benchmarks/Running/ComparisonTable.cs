@@ -13,13 +13,6 @@ internal sealed class ComparisonTable
         Console.Error.WriteLine($"{TitleOf((size, store), isFirst: true)}: {row}: {Format(value)}");
     }
 
-    public ComparisonTable Excerpt(string[] rows)
-    {
-        var excerpt = new ComparisonTable();
-        excerpt._figures.AddRange(rows.SelectMany(row => _figures.Where(figure => figure.Row == row)));
-        return excerpt;
-    }
-
     public override string ToString()
     {
         var columns = _figures.Select(figure => figure.Column).Distinct().ToArray();

@@ -14,12 +14,21 @@ internal sealed class ResultsPage(string path = "docs/benchmarks.md")
     public bool NamesThisMachine => File.ReadAllText(_path)
         .ReplaceLineEndings("\n").Contains($"<!-- machine -->\n{Machine}", StringComparison.Ordinal);
 
+    /// <summary>Returns the text between a table's markers.</summary>
+    public string Read(string marker) => Split(marker).Table.ReplaceLineEndings("\n").Trim();
+
     public void Replace(string marker, string table)
+    {
+        var (before, _, after) = Split(marker);
+        File.WriteAllText(_path, $"{before}<!-- {marker} -->\n{table}\n<!-- /{marker} -->{after}");
+    }
+
+    private (string Before, string Table, string After) Split(string marker)
     {
         var (begin, end) = ($"<!-- {marker} -->", $"<!-- /{marker} -->");
         var parts = File.ReadAllText(_path).Split([begin, end], StringSplitOptions.None);
-        File.WriteAllText(_path, parts is [var before, _, var after]
-            ? $"{before}{begin}\n{table}\n{end}{after}"
-            : throw new InvalidDataException($"{_path}: expected the markers {begin} and {end}."));
+        return parts is [var before, var table, var after]
+            ? (before, table, after)
+            : throw new InvalidDataException($"{_path}: expected the markers {begin} and {end}.");
     }
 }

@@ -52,6 +52,7 @@ internal sealed class EtcdComparison(int rounds)
         foreach (var name in names)
         {
             await tables[name](comparison);
+            comparison._readme.Replace("headlines", HeadlineTable.From(comparison._manual));
         }
 
         return 0;
@@ -70,17 +71,15 @@ internal sealed class EtcdComparison(int rounds)
         var chart = new LatencyChart();
         var table = SmallRequests.MeasureCluster(rounds, chart);
         Write("cluster", table.ToStringWithSpread(), _manual);
-        Write("cluster", table.Excerpt(SmallRequests.HeadlineRows).ToStringWithSpread(), _readme);
         await File.WriteAllTextAsync(ChartPath, $"{chart}");
     }
 
-    private async Task MeasureFailoverAsync() =>
-        Write("failover", await Failover.CompareAsync(rounds), _manual, _readme);
+    private async Task MeasureFailoverAsync() => Write("failover", await Failover.CompareAsync(rounds), _manual);
 
     private async Task MeasureUsedStoreAsync()
     {
         var (headlines, others) = await UsedStoreScenario.MeasureAsync(rounds);
-        Write("used-store", headlines, _manual, _readme);
+        Write("used-store", headlines, _manual);
         Write("used-store", others, _guide);
     }
 
@@ -106,9 +105,9 @@ internal sealed class EtcdComparison(int rounds)
         Write("transfer", $"{large}\n\n{small}", _manual);
     }
 
-    private void Write(string name, string table, params ResultsPage[] pages)
+    private void Write(string name, string table, ResultsPage page)
     {
         Console.WriteLine($"{name}\n\n{table}\n");
-        Array.ForEach(pages, page => page.Replace(name, $"{table}\n\n{_conditions}{OtherMachine}"));
+        page.Replace(name, $"{table}\n\n{_conditions}{OtherMachine}");
     }
 }

@@ -20,10 +20,6 @@ internal static class SmallRequests
     private static readonly Measure P99 = new("99th percentile, ms", result => result.P99 / 1000);
     private static readonly Measure Cpu = new("CPU, µs", result => result.Cpu);
 
-    /// <summary>The rows that the README repeats.</summary>
-    public static string[] HeadlineRows { get; } =
-        [Rate.RowOf(ManyPuts), P99.RowOf(ManyPuts), Rate.RowOf(ManyReads), ResidentRow, AnonymousRow];
-
     public static ComparisonTable MeasureCluster(int rounds, LatencyChart chart)
     {
         var table = new ComparisonTable();
