@@ -8,6 +8,8 @@ namespace Aspire.Hosting;
 /// <summary>Adds Kvorum clusters to an Aspire application.</summary>
 public static class KvorumBuilderExtensions
 {
+    private const string LocalNodesVariable = "KVORUM_LOCAL_NODES";
+
     private static readonly string Server = Path.Combine(AppContext.BaseDirectory, "kvorum-server", "kvorum.dll");
 
     /// <summary>
@@ -107,7 +109,10 @@ public static class KvorumBuilderExtensions
                 }
             })
             .WithEnvironment("KVORUM_LOG_OUTPUTS", "stdout") // The dashboard marks stderr lines as errors.
-            .WithEnvironment("KVORUM_LOCAL_NODES", cluster.Resource.Nodes.Count.ToString(CultureInfo.InvariantCulture))
+            .WithEnvironment(
+                LocalNodesVariable,
+                Environment.GetEnvironmentVariable(LocalNodesVariable)
+                    ?? cluster.Resource.Nodes.Count.ToString(CultureInfo.InvariantCulture))
             .WithHttpEndpoint(name: KvorumNodeResource.ClientEndpointName, isProxied: false)
             .WithEndpoint(name: KvorumNodeResource.PeerEndpointName, scheme: "tcp", isProxied: false)
             .WithUrlForEndpoint(KvorumNodeResource.ClientEndpointName, url => url.DisplayText = "Dashboard")

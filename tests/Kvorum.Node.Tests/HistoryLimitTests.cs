@@ -93,6 +93,28 @@ public sealed class HistoryLimitTests
         Assert.InRange(cluster[1].Status.HistoryBytes, (keptMiB - 0.2) * MiB, (keptMiB + 1) * MiB);
     }
 
+    [Fact]
+    public async Task Deleting_live_data_that_fills_the_share_can_be_undone()
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => options with
+        {
+            TickInterval = TimeSpan.FromMilliseconds(1),
+            MachineShareBytes = 8 * MiB,
+            RecentHistory = Instant,
+        });
+        var node = cluster[1];
+        await WriteAsync(node, 9 * MiB, keys: 72);
+        await TestCluster.UntilAsync("two chances to trim", Aged(node));
+        var loaded = node.Status.Revision;
+
+        var deleteAll = new DeleteRange(new byte[] { 0 }, new byte[] { 0 });
+        await node.ProposeAsync(deleteAll, TestCluster.Patience, TestContext.Current.CancellationToken);
+        await TestCluster.UntilAsync("two more", Aged(node));
+
+        Assert.Equal(0, node.Status.KeyCount);
+        Assert.InRange(node.Status.CompactedRevision, 0, loaded);
+    }
+
     /// <summary>The age of the oldest revision counts the ticks of the trimmer.</summary>
     private static Func<bool> Aged(KvorumNode node)
     {

@@ -13,30 +13,33 @@ public sealed class HistoryTests
     /// <summary>The node estimates its need every 20 s, and then collects garbage for about as long.</summary>
     private static readonly TimeSpan ReturnTimeMax = TimeSpan.FromMinutes(2) + Wait.Usual;
 
+    /// <summary>Only the full size has followers, which could start an election during a collection.</summary>
     [Fact]
     public Task A_compacted_idle_node_returns_its_memory_and_its_large_snapshot() => Cluster.RunAsync(
-        1,
+        Campaign.IsLong ? 3 : 1,
         async cluster =>
         {
             var node = await cluster.LeaderAsync();
-            var term = (await StatusAsync(node))[0].GetProperty("term").GetInt64();
             await OverwriteAsync(node, megabytes: 560);
+            var term = (await StatusAsync(node))[0].GetProperty("term").GetInt64();
             Assert.InRange(AnonymousBytes(node), 500 * MiB, long.MaxValue);
 
             using var compact = await KvorumProcess.RunAsync(["compact", "561", "--endpoints", node.ClientUrl]);
             Assert.True(compact.ExitCode == 0, compact.Errors);
 
-            await Wait.UntilAsync(
-                "the return", ReturnTimeMax, () => AnonymousBytes(node) < 250 * MiB && DiskBytes(node) < 100 * MiB);
+            await Wait.UntilAsync("the return", ReturnTimeMax, () =>
+                cluster.Nodes.All(one => AnonymousBytes(one) < 250 * MiB && DiskBytes(one) < 100 * MiB));
             Assert.Equal(1_000_000, (await node.GetAsync("k9"))?.Length);
             Assert.Equal(term, (await StatusAsync(node))[0].GetProperty("term").GetInt64());
         },
         "--trailing-entries", "10", "--wal-segment-bytes", "8MiB");
 
-    [Fact]
-    public async Task Status_shows_a_limit_that_bounds_history_and_notes_that_it_differs()
+    [Theory]
+    [InlineData("memory")]
+    [InlineData("rocksdb")]
+    public async Task Status_shows_a_limit_that_bounds_history_and_notes_that_it_differs(string engine)
     {
-        using var cluster = new Cluster(3, dataDirOf: null, []);
+        using var cluster = new Cluster(3, dataDirOf: null, ["--engine", engine]);
         cluster.Nodes[0].Environment = new() { ["KVORUM_HISTORY_BYTES"] = "4MiB" };
         cluster.Nodes.ToList().ForEach(node => node.Start());
         var leader = await cluster.LeaderAsync();
@@ -53,6 +56,11 @@ public sealed class HistoryTests
         Assert.Equal(0, table.ExitCode);
         Assert.Contains("History is limited to 4", table.Output, StringComparison.Ordinal);
         Assert.Contains("Note for n1: The limits on history differ", table.Output, StringComparison.Ordinal);
+
+        using var doctor = await KvorumProcess.RunAsync(["doctor", "-o", "json", "--endpoints", leader.ClientUrl]);
+        var report = CommandFixture.Parse(doctor.Output);
+        Assert.Equal("history-limits-differ", report.GetProperty("notes")[0].GetProperty("code").GetString());
+        Assert.DoesNotContain("history", $"{report.GetProperty("findings")}", StringComparison.Ordinal);
     }
 
     [Theory]
@@ -71,7 +79,9 @@ public sealed class HistoryTests
 
     private static async Task OverwriteAsync(ClusterNode node, int megabytes)
     {
-        var value = new string('v', 1_000_000);
+        var random = new byte[750_000]; // RocksDB counts history in compressed bytes.
+        new Random(1).NextBytes(random);
+        var value = Convert.ToBase64String(random);
         for (var i = 0; i < megabytes; i++)
         {
             await node.PutAsync($"k{i % 10}", value);

@@ -94,6 +94,7 @@ public sealed class UpTests : IDisposable
             await Wait.UntilAsync("the document", Wait.Usual, () => HasDocument(up));
             using var document = JsonDocument.Parse(up.Output);
             var join = document.RootElement.GetProperty("join_line").GetString();
+            Assert.Contains(" --local-nodes 4 ", join, StringComparison.Ordinal);
             using var fourth = KvorumProcess.Start("/bin/sh", ["-c", $"exec {join}"], SmallSegments);
             await Wait.UntilAsync("the fourth node", Wait.Usual, async () => await PidAtAsync(port + 30) == fourth.Pid);
             await Wait.UntilAsync("its promotion, without which n3 cannot be lost", Wait.Usual, async () =>

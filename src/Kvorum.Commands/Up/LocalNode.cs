@@ -145,7 +145,8 @@ internal sealed class LocalNode : IDisposable
         var node = At(settings.DataDir, name, cluster.Port + (10 * (number - 1)), access.Scheme);
         node.LocalNodes = Math.Max(cluster.Nodes, number);
         node.Command = JoinCommand(
-            name, Path.GetFullPath(node.DataDir), node.ClientUrl.Port, UrlText(member), access, settings);
+            name, Path.GetFullPath(node.DataDir), node.ClientUrl.Port, node.LocalNodes, UrlText(member), access,
+            settings);
         if (PortOwner.DescribeIfBusy(node.ClientUrl) is null && PortOwner.DescribeIfBusy(node.PeerUrl) is null)
         {
             return node;
@@ -172,7 +173,7 @@ internal sealed class LocalNode : IDisposable
     {
         var name = $"n{int.Parse(Name.AsSpan(1), CultureInfo.InvariantCulture) + 1}";
         var directory = Path.Combine(Path.GetDirectoryName(Path.GetFullPath(DataDir)) ?? "", name);
-        return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, memberUrl, access, settings));
+        return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, LocalNodes + 1, memberUrl, access, settings));
     }
 
     /// <summary>
@@ -321,7 +322,7 @@ internal sealed class LocalNode : IDisposable
         Path.Combine(dataDir, $"{name}.log"));
 
     private static string[] JoinCommand(
-        string name, string dataDir, int port, string memberUrl, LocalAccess access, UpSettings settings) =>
+        string name, string dataDir, int port, int nodes, string memberUrl, LocalAccess access, UpSettings settings) =>
     [
         .. ThisProgram(),
         "serve",
@@ -329,6 +330,7 @@ internal sealed class LocalNode : IDisposable
         "--data-dir", dataDir,
         "--listen-client-urls", string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://127.0.0.1:{port}"),
         "--listen-peer-urls", string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://127.0.0.1:{port + 1}"),
+        .. FlagUnlessSet("--local-nodes", "KVORUM_LOCAL_NODES", $"{nodes}"),
         "--join", memberUrl,
         .. access.JoinFlags,
         .. access.ServeFlags,

@@ -43,6 +43,9 @@ internal sealed class HistoryTrimmer(
     /// </summary>
     private long _packsUntil;
 
+    /// <summary>The size of the data, and the revision, when live data last took half of the share.</summary>
+    private (long Bytes, long Revision) _crowded = (0, -1);
+
     private long _nextShortageLog;
     private long _nextLimitLog;
 
@@ -168,11 +171,8 @@ internal sealed class HistoryTrimmer(
         {
             var besideClients = MemoryArbiter.WithoutWaste(engineBytesMax) + state.Machine.LeaseBytes;
             var alone = quota < long.MaxValue ? quota : shares.DataBytes;
-
-            // A shortage can drop even recent history. Where live data takes most of this node's share of the machine,
-            // that would fail scans and watches. ApplyHistoryLimit then drops only older history.
-            alone = LiveBytes < Share / 2 ? Math.Min(alone, Share) : alone;
-            memory = Math.Max(Math.Min(alone, besideClients), LimitThatKeeps(state.Memory.KeptBytes));
+            memory = Math.Min(Math.Min(alone, besideClients), LimitOfShare());
+            memory = Math.Max(memory, LimitThatKeeps(state.Memory.KeptBytes));
         }
 
         var least = Math.Min(quota, Math.Min(memory, disk));
@@ -181,6 +181,22 @@ internal sealed class HistoryTrimmer(
             : Math.Clamp(engineBytesMax, 0, Math.Min(shares.PackedStateBytes, Share));
         _engine.LimitWaste(_engine.KeepsRecords ? least : packedBytes);
         return (least, least == quota ? "quota" : least == memory ? "memory" : "disk");
+    }
+
+    /// <summary>
+    /// Returns the size from which this node's share of the machine is a shortage, which can drop even recent history.
+    /// Where live data takes half of the share, that would fail scans and watches, so only
+    /// <see cref="ApplyHistoryLimit"/> applies. Deleting that data is no shortage either, or it could not be undone.
+    /// </summary>
+    private long LimitOfShare()
+    {
+        if (LiveBytes >= Share / 2)
+        {
+            _crowded = (state.Machine.BytesUsed, _engine.Revision);
+            return long.MaxValue;
+        }
+
+        return _engine.CompactedRevision <= _crowded.Revision ? Math.Max(Share, LimitThatKeeps(_crowded.Bytes)) : Share;
     }
 
     private void RecordAge(long now, RaftNode raft)

@@ -55,7 +55,8 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
     public static bool IsLogNeeded(NodeStatus status, ulong committed, ArchiveStatus? archive) =>
         status.AppliedIndex < committed
         || (status.Role is NodeRole.Leader && status.Members.Any(peer => peer.IsConnected && peer.Match < committed))
-        || archive?.LagSeconds > ArchiveLagMax.TotalSeconds || archive is { IsUnshared: true };
+        || archive?.LagSeconds > ArchiveLagMax.TotalSeconds
+        || archive is { IsUnshared: true } or { AccessProblem: not null };
 
     /// <summary>Whether the new files fit beside the old ones, and the log can still grow.</summary>
     public static bool HasRoom(long? freeBytes, long neededBytes, ServerOptions options) =>

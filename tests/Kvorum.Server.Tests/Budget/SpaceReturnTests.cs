@@ -78,6 +78,7 @@ public sealed class SpaceReturnTests
         Assert.False(SpaceReturn.IsLogNeeded(status, 100, current));
         Assert.True(SpaceReturn.IsLogNeeded(status, 100, current with { LagSeconds = 6 }));
         Assert.True(SpaceReturn.IsLogNeeded(status, 100, current with { IsWriting = false, IsUnshared = true }));
+        Assert.True(SpaceReturn.IsLogNeeded(status, 100, current with { IsWriting = false, AccessProblem = "down" }));
     }
 
     [Theory]
