@@ -26,13 +26,15 @@ public sealed partial class MarkdownTests
         });
 
     [Fact]
-    public void The_readme_repeats_rows_of_the_benchmarks_unchanged()
+    public void The_readme_repeats_medians_of_the_benchmarks_unchanged()
     {
         var rows = Repository.Read("README.md").Split("\n## Performance\n")[1].Split("\n## ")[0].Split('\n')
-            .Where(line => line.StartsWith('|')).ToList();
+            .Where(line => line.StartsWith('|')).Skip(2).ToList();
+        var medians = Regex.Replace(Repository.Read("docs/benchmarks.md"), @" \([\d,.–]+\)", "");
 
-        Assert.NotEmpty(rows);
-        Assert.All(rows, row => Assert.Contains(row, Repository.Read("docs/benchmarks.md").Split('\n')));
+        Assert.InRange(rows.Count, 1, 6);
+        Assert.All(rows, row => Assert.Contains(
+            $"\n{string.Join('|', row.Split('|')[..4])}|", medians, StringComparison.Ordinal));
     }
 
     [Fact]
