@@ -6,6 +6,7 @@
 // --ci installs the tools. A skipped step then fails, as does a skipped test that no other step has passed.
 // The steps after 'release' test its native program; without it, KVORUM_PROGRAM or else the Debug build.
 #:property PublishAot=false
+#:property RunAnalyzers=true
 #:property AllowUnsafeBlocks=true
 #:property GenerateDocumentationFile=true
 #:property RestorePackagesWithLockFile=false

@@ -2,6 +2,7 @@
 // PACKAGES is a folder that 'dotnet pack' has filled; without it, the packages are built first.
 // This file gathers DocFX's input in out/site-input. The settings are in eng/site/.
 #:property PublishAot=false
+#:property RunAnalyzers=true
 #:property RestorePackagesWithLockFile=false
 
 using System.Diagnostics;
