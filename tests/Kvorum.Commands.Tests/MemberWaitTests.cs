@@ -3,7 +3,6 @@ using System.Net;
 using Kvorum.Client;
 using Kvorum.Commands.Members;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;

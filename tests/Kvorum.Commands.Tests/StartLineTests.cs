@@ -1,5 +1,5 @@
 using Kvorum.Commands.Members;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Tests;
 

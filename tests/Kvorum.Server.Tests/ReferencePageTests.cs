@@ -1,7 +1,6 @@
 using System.Reflection;
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using Kvorum.Server.Rest;
 using Kvorum.Server.Tests.Mirror;
 using Kvorum.Server.Tests.Peers;
 

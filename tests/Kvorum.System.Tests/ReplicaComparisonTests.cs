@@ -1,6 +1,6 @@
 using System.Text;
 using Kvorum.Client;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 using Kvorum.SystemTests.Checking;
 
 namespace Kvorum.SystemTests;

@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Kvorum.Tidy.Assemblies;
 using Kvorum.Tidy.Source;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Kvorum.Tidy;
 
@@ -22,6 +23,19 @@ public sealed class FolderTests
                 + "A folder uses only those above it in docs/architecture.md. Move a type, or reorder the table:",
             backward.ToDictionary(types => types.Key, types => types.Count()));
     }
+
+    /// <summary>A namespace outside the project's is deliberate, as for extension methods of another package.</summary>
+    [Fact]
+    public void A_namespace_below_the_projects_names_a_folder_of_its_file() => Findings.MustBeEmpty(
+        [
+            .. from file in SourceFile.Under("src")
+               let folders = string.Join('.', file.Path.Split('/')[1..^1])
+               from declared in file.Declarations.OfType<BaseNamespaceDeclarationSyntax>()
+               where $"{declared.Name}".StartsWith($"{file.Path.Split('/')[1]}.", StringComparison.Ordinal)
+                   && !$"{folders}.".StartsWith($"{declared.Name}.", StringComparison.Ordinal)
+               select $"{file.Path}: {declared.Name}",
+        ],
+        "Use the namespace of the project, or of a folder that holds the file:");
 
     [Fact]
     public void Front_ends_do_not_use_each_other()

@@ -4,7 +4,6 @@ using Kvorum.Commands.Archive;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
 using Kvorum.Server.Archive;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Backup;
 

@@ -4,7 +4,6 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Storage;
 using Microsoft.Win32.SafeHandles;

@@ -11,7 +11,6 @@ using Amazon.SecurityToken;
 using Amazon.SSO;
 using Amazon.SSOOIDC;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Buckets;
 

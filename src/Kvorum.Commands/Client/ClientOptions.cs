@@ -2,7 +2,6 @@ using System.CommandLine;
 using Kvorum.Client;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Client;
 

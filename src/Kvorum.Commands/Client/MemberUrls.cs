@@ -1,6 +1,5 @@
 using Kvorum.Client;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Client;
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using Kvorum.Client;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Client;
 

@@ -2,7 +2,6 @@ using System.Text.Json;
 using Kvorum.Client;
 using Kvorum.Server;
 using Kvorum.Server.Dashboard;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Client;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Doctor;

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Doctor;
 

@@ -1,4 +1,4 @@
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Doctor;
 

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Doctor;
 

@@ -4,7 +4,6 @@ using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Doctor;

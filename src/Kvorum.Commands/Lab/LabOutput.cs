@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Lab;

@@ -5,7 +5,6 @@ using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Keys;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Locks;

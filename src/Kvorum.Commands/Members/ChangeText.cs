@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 

@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 

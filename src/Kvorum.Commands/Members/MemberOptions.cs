@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Kvorum.Commands.Client;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Members;
 

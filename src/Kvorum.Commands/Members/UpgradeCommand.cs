@@ -2,7 +2,6 @@ using System.CommandLine;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Members;

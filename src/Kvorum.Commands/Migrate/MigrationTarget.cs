@@ -2,7 +2,6 @@ using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Members;
 using Kvorum.Kv;
-using Kvorum.Server.Rest;
 
 namespace Kvorum.Commands.Migrate;
 
@@ -56,7 +55,7 @@ internal sealed class MigrationTarget(KvorumClient client)
         CommandCodec.Encode(step, bytes);
         var request = new RestRequest(HttpMethod.Post, Route) { Content = bytes };
         var response = await client.SendAsync(request, cancel).ConfigureAwait(false);
-        if (response.ProblemType != Problem.MigrationRefused.Type)
+        if (response.ProblemType != Server.Problem.MigrationRefused.Type)
         {
             return StatusOf(response);
         }

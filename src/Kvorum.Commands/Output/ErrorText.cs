@@ -1,5 +1,5 @@
 using Kvorum.Client;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Commands;
 

@@ -1,5 +1,4 @@
 using Kvorum.Server;
-using Kvorum.Server.Mirror;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using Kvorum.Client;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Up;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Up;

@@ -4,7 +4,7 @@ using Kvorum.Commands;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Lab;
 using Kvorum.Commands.Up;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Harness.Report;
 

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Harness.Report;
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Harness.Report;
 

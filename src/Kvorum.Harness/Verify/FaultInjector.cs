@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using Kvorum.Commands.Up;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 
 namespace Kvorum.Harness.Verify;
 

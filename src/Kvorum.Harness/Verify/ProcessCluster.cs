@@ -7,7 +7,6 @@ using Kvorum.Commands;
 using Kvorum.Commands.Serve;
 using Kvorum.Commands.Up;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Harness.Verify;
 

@@ -1,6 +1,5 @@
 using Kvorum.Kv;
 using Kvorum.Server;
-using Kvorum.Server.Rest;
 
 namespace Kvorum.Harness.Verify;
 

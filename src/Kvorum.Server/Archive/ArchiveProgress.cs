@@ -1,5 +1,4 @@
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Archive;

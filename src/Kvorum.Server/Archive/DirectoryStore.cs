@@ -1,4 +1,3 @@
-using Kvorum.Server.Doctor;
 using Kvorum.Storage;
 
 namespace Kvorum.Server.Archive;

@@ -1,6 +1,5 @@
 using System.Text;
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;

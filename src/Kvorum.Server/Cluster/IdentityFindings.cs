@@ -1,5 +1,3 @@
-using Kvorum.Server.Doctor;
-
 namespace Kvorum.Server;
 
 /// <summary>

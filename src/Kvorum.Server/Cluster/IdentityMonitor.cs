@@ -1,6 +1,5 @@
 using System.Text;
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 

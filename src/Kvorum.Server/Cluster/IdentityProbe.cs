@@ -1,5 +1,3 @@
-using Kvorum.Server.Doctor;
-
 namespace Kvorum.Server;
 
 /// <summary>Queries other nodes at their peer URLs, to collect the input for <see cref="IdentityRule"/>.</summary>

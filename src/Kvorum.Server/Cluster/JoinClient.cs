@@ -3,8 +3,6 @@ using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Kvorum.Server.Doctor;
-using Kvorum.Server.Rest;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;

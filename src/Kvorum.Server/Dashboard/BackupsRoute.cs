@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using Kvorum.Server.Doctor;
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Dashboard;

@@ -2,7 +2,6 @@ using System.Collections.Frozen;
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Dashboard;

@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using Kvorum.Server.Doctor;
-using Kvorum.Server.Rest;
 
 namespace Kvorum.Server.Dashboard;
 

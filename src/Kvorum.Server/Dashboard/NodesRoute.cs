@@ -1,5 +1,3 @@
-using Kvorum.Server.Doctor;
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Dashboard;

@@ -1,4 +1,3 @@
-using Kvorum.Server.Doctor;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Dashboard;
@@ -29,7 +28,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
     }
 
     /// <summary>Streams events to a page until it disconnects, reads too slowly, or the server stops.</summary>
-    /// <exception cref="Rest.ProblemException">Too many pages are open.</exception>
+    /// <exception cref="ProblemException">Too many pages are open.</exception>
     public async Task ServeAsync(HttpContext http)
     {
         var page = new Page(http.Abort);
@@ -106,8 +105,8 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
         {
             if (_pages.Length == DashboardLimits.PagesMax)
             {
-                throw new Rest.ProblemException(
-                    Rest.Problem.Overloaded,
+                throw new ProblemException(
+                    Problem.Overloaded,
                     $"Dashboard: expected at most {DashboardLimits.PagesMax} open pages, found another one. Close "
                     + "some, or open it on another node.");
             }

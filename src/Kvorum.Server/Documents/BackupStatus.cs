@@ -1,5 +1,4 @@
 using System.Text.Json.Serialization;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 

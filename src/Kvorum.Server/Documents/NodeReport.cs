@@ -2,10 +2,10 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Kvorum.Protocol.Grpc;
 
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>The response of <c>GET /</c>.</summary>
-internal sealed record StatusResponse(NodeReport Status, [property: JsonPropertyOrder(-1)] bool Ok = true);
+internal sealed record StatusDocument(NodeReport Status, [property: JsonPropertyOrder(-1)] bool Ok = true);
 
 /// <summary>The response of <c>GET /v1/nodes</c>.</summary>
 internal sealed record NodesResponse(IReadOnlyList<NodeReport> Nodes);
@@ -223,7 +223,7 @@ internal sealed record NodeReport
     {
         try
         {
-            return ServerJson.Read<StatusResponse>(body).Status.ReceivedFrom(endpoint, receivedAt, roundTrip);
+            return ServerJson.Read<StatusDocument>(body).Status.ReceivedFrom(endpoint, receivedAt, roundTrip);
         }
         catch (JsonException)
         {

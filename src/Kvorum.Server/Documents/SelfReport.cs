@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
 
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>
 /// A forecast of when a resource will run out, assuming that its use keeps growing as it did during the last

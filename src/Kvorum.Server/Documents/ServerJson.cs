@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
@@ -40,7 +39,7 @@ namespace Kvorum.Server;
 [JsonSerializable(typeof(MigrationReport))]
 [JsonSerializable(typeof(NodesResponse))]
 [JsonSerializable(typeof(ScheduledComparison))]
-[JsonSerializable(typeof(StatusResponse))]
+[JsonSerializable(typeof(StatusDocument))]
 [JsonSerializable(typeof(UpgradeReport))]
 [JsonSerializable(typeof(RevisionTime))]
 internal sealed partial class ServerJson : JsonSerializerContext
@@ -81,7 +80,7 @@ internal sealed partial class ServerJson : JsonSerializerContext
     /// Returns the serializer context for a type: snake_case names for the status documents, and camelCase for all
     /// others.
     /// </summary>
-    private static ServerJson ContextOf(Type type) => type == typeof(StatusResponse) || type == typeof(BackupStatus)
+    private static ServerJson ContextOf(Type type) => type == typeof(StatusDocument) || type == typeof(BackupStatus)
         || type == typeof(ArchiveStatus) || type == typeof(NodesResponse)
         ? LazyInitializer.EnsureInitialized(
             ref _snakeCase, () => new(new(Default.Options) { PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower }))

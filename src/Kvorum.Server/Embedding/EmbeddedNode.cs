@@ -1,7 +1,6 @@
 using Kvorum.Client;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

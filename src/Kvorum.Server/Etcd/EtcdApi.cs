@@ -1,4 +1,3 @@
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Etcd.Json;
 using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Server.Grpc;

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Kvorum.Kv;
+using Kvorum.Server.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;

@@ -1,9 +1,7 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Grpc;
-using Kvorum.Server.Rest;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;

@@ -1,4 +1,5 @@
 using Kvorum.Kv;
+using Kvorum.Server.Grpc;
 
 namespace Kvorum.Server.Etcd;
 

@@ -2,7 +2,7 @@ using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Grpc;
 
 /// <summary>
 /// Maps failures to etcd's gRPC errors. The codes and texts are part of etcd's API, because clients match them.

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Grpc;

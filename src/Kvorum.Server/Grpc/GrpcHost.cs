@@ -2,7 +2,6 @@ using System.Collections.Frozen;
 using System.Globalization;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
@@ -116,7 +115,7 @@ internal sealed class GrpcHost
     /// </summary>
     internal static void LiftBodyLimits(HttpContext http)
     {
-        Rest.RequestBody.LiftHostLimit(http);
+        RequestBody.LiftHostLimit(http);
         if (http.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
         {
             rate.MinDataRate = null;
@@ -159,7 +158,7 @@ internal sealed class GrpcHost
         }
         else if (limits.MessageBytes > RequestLimits.Default.MessageBytes)
         {
-            Rest.RequestBody.LiftHostLimit(http);
+            RequestBody.LiftHostLimit(http);
         }
     }
 

@@ -1,5 +1,4 @@
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Grpc;

@@ -35,7 +35,7 @@ internal sealed class ReflectionService(IReadOnlyCollection<string> services)
         {
             var response = request.CalculateSize() <= GrpcLimits.ReflectionBytesMax
                 ? ResponseTo(request)
-                : throw Etcd.EtcdErrors.RequestTooLarge();
+                : throw EtcdErrors.RequestTooLarge();
             response.ValidHost = request.Host;
             response.OriginalRequest = request;
             responses.Add(response);

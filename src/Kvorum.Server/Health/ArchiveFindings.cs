@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>
 /// Diagnoses an archive that fails, lags, is not available to every node, or is used by another cluster.

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Diagnoses ways to bypass authentication, and nodes that accept certificates which others reject.</summary>
 internal static class AuthFindings

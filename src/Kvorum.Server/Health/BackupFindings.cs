@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Diagnoses scheduled backups that fail or are late.</summary>
 internal static class BackupFindings

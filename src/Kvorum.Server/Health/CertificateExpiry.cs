@@ -1,8 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Protocol.Tls;
-using Kvorum.Server.Doctor;
 
-namespace Kvorum.Server.Monitoring;
+namespace Kvorum.Server;
 
 /// <summary>Reports certificates that have expired or soon will.</summary>
 internal static class CertificateExpiry

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>The result of probing one node.</summary>
 /// <param name="Syncs">The node's log sync times; null if unavailable.</param>

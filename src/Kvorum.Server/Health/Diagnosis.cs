@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Derives a cluster's problems from the collected node reports. Makes no network calls.</summary>
 internal static class Diagnosis

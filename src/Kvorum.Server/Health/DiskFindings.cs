@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Diagnoses storage problems: alarms, full disks and slow syncs.</summary>
 internal static class DiskFindings

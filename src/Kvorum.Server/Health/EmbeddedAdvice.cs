@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>
 /// Advice for a user who pointed a CLI command at the HTTP port of an application that embeds a node. That port serves

@@ -1,6 +1,4 @@
-using Kvorum.Server.Doctor;
-
-namespace Kvorum.Server.Monitoring;
+namespace Kvorum.Server;
 
 /// <summary>Forecasts when a resource will be exhausted, from samples of its usage. Not thread-safe.</summary>
 /// <remarks>

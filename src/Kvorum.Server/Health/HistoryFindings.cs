@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>
 /// Warns about uncompacted history before it fills the quota, and about nodes whose compaction settings differ.

@@ -1,7 +1,6 @@
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 
-namespace Kvorum.Server.Monitoring;
+namespace Kvorum.Server;
 
 /// <summary>
 /// Finds problems that persisted over a node's last few seconds. A normal election is too short to be reported.

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Detects nodes that have the same cluster id, but lead separate clusters.</summary>
 internal static class LeaderFindings

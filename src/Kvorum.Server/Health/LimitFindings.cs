@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>
 /// Diagnoses operating system limits that a node is about to reach, and the loss of its directory. Only the node itself

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Diagnoses Redis mirrors that are stalled, lag, or differ from their node.</summary>
 internal static class MirrorFindings

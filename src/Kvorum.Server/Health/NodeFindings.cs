@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Diagnoses nodes that respond but are stopped, not voting, not ready, lagging or divergent.</summary>
 internal static class NodeFindings

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>The rules that give a <see cref="Note"/>.</summary>
 internal static class Notes

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Diagnoses the quorum: missing voters, the lack of a leader, and broken links.</summary>
 internal static class QuorumFindings

@@ -1,6 +1,5 @@
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Rest;
 
 namespace Kvorum.Server;
 

@@ -1,7 +1,4 @@
-using Kvorum.Server.Doctor;
-using Kvorum.Server.Rest;
-
-namespace Kvorum.Server.Monitoring;
+namespace Kvorum.Server;
 
 /// <summary>Fetches the other members' status once a minute, and compares the state hashes. It only reports.</summary>
 internal sealed class ReplicaComparison(ServerContext context, StatusSources sources)

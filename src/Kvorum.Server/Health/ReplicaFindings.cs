@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Finds replicas with different state hashes at the same log index, which lag cannot explain.</summary>
 internal static class ReplicaFindings

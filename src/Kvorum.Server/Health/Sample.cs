@@ -1,7 +1,6 @@
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 
-namespace Kvorum.Server.Monitoring;
+namespace Kvorum.Server;
 
 /// <summary>A node's state and counters at one moment.</summary>
 /// <param name="Failures">Writes and linearizable reads that have failed so far.</param>

@@ -1,9 +1,7 @@
-using Kvorum.Server.Doctor;
-using Kvorum.Server.Rest;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server.Monitoring;
+namespace Kvorum.Server;
 
 /// <summary>
 /// Diagnoses this node once a second and logs what changes. The status, the metrics and the health checks show the same

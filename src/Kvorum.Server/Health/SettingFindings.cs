@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>
 /// Diagnoses risky configurations: high latency, clock skew, mixed versions, plaintext, and an even number of voters.

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Formats byte counts for display.</summary>
 internal static class SizeText

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Doctor;
+namespace Kvorum.Server;
 
 /// <summary>Diagnoses unfinished upgrades, and builds that are too old for their cluster.</summary>
 internal static class UpgradeFindings

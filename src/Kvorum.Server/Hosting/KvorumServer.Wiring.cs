@@ -3,7 +3,6 @@ using Kvorum.Server.Archive;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Lab;
 using Kvorum.Server.Mirror;
-using Kvorum.Server.Monitoring;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
 

@@ -1,8 +1,6 @@
 using Kvorum.Node;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Lab;
-using Kvorum.Server.Monitoring;
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;

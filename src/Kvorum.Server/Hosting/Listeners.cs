@@ -177,7 +177,7 @@ internal static class Listeners
         limits.MaxRequestBodySize = ServerLimits.RequestBodyBytesMax;
         limits.MaxRequestHeaderCount = ServerLimits.RequestHeadersMax;
         limits.MaxRequestHeadersTotalSize = ServerLimits.RequestHeadersBytesMax;
-        limits.MaxRequestLineSize = Rest.RestLimits.RequestLineBytesMax;
+        limits.MaxRequestLineSize = RestLimits.RequestLineBytesMax;
         limits.RequestHeadersTimeout = ServerLimits.RequestHeadersTimeout;
 
         // Never close idle connections. Use a very long timeout, because an infinite one would make Kestrel close them

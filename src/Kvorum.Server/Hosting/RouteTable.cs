@@ -1,7 +1,6 @@
 using System.Collections.Frozen;
 using Kvorum.Node;
 using Kvorum.Server.Dashboard;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Etcd;
 using Kvorum.Server.Lab;
 using Kvorum.Server.Mirror;

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>Parses JSON request bodies strictly. Each error says what was expected.</summary>
 internal static class JsonInput

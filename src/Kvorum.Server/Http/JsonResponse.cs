@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>Sends JSON responses, serialized by <see cref="ServerJson"/>.</summary>
 internal static class JsonResponse

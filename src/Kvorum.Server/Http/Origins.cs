@@ -1,6 +1,5 @@
 using System.Collections.Frozen;
 using System.Net;
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Primitives;

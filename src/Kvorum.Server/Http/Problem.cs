@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>What is known about the effect of a refused or failed request.</summary>
 internal enum Outcome

@@ -2,7 +2,7 @@ using Kvorum.Kv;
 using Kvorum.Node;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>Writes failures as problem details (RFC 9457).</summary>
 internal static class ProblemWriter

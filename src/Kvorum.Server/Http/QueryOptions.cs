@@ -3,7 +3,7 @@ using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>The query parameters a route may allow.</summary>
 [Flags]

@@ -2,7 +2,7 @@ using System.Buffers;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>Reads a request's body up to the limit.</summary>
 internal static class RequestBody

@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Primitives;
 using Microsoft.Net.Http.Headers;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>Parses the Accept, conditional and Idempotency-Key request headers.</summary>
 internal static class RequestHeaders

@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 internal delegate Task RestHandler(HttpContext http, RequestTarget target);
 

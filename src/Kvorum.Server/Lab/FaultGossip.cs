@@ -1,6 +1,5 @@
 using System.Net.Http.Headers;
 using System.Text.Json;
-using Kvorum.Server.Rest;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Lab;

@@ -102,7 +102,7 @@ internal sealed class FaultLab : IDisposable
     /// <summary>
     /// Merges the faults from another node's <see cref="SerializeState"/>. Returns true if anything changed.
     /// </summary>
-    /// <exception cref="Rest.ProblemException">The JSON is not a valid list of faults.</exception>
+    /// <exception cref="ProblemException">The JSON is not a valid list of faults.</exception>
     public bool Merge(JsonElement state) => Faults.Merge(FaultJson.ReadState(state, _time.GetUtcNow()));
 
     public NodeView Self() =>

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Kvorum.Server.Rest;
 
 namespace Kvorum.Server.Lab;
 

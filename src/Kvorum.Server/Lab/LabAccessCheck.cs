@@ -1,5 +1,4 @@
 using System.Net;
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Lab;

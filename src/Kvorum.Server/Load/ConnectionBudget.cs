@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Kvorum.Node;
-using Kvorum.Server.Grpc;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;

@@ -105,7 +105,7 @@ internal static class EtcdMetrics
         }
     }
 
-    private static void WriteClients(PrometheusWriter page, Grpc.ClientVersions clients)
+    private static void WriteClients(PrometheusWriter page, ClientVersions clients)
     {
         const string Name = "etcd_server_client_requests_total";
         page.Header(Name, "Started calls, by type and by the client's API version.", "counter");

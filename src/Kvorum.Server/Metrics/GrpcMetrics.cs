@@ -1,5 +1,4 @@
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
 
 namespace Kvorum.Server;
 

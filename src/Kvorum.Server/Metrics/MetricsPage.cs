@@ -1,5 +1,4 @@
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
@@ -20,7 +19,7 @@ internal static class MetricsPage
         WritePeers(page, status, context, sources);
         WriteRequests(page, context.Gate.Requests);
         WriteBudget(page, context);
-        Mirror.MirrorMetrics.Write(page, sources.Mirror?.Current, status.Revision);
+        MirrorMetrics.Write(page, sources.Mirror?.Current, status.Revision);
         QuotaMetrics.Write(page, context.Gate);
         VersionMetrics.Write(page, status, context.Members);
         LeaderMetrics.Write(page, status, context.Metrics);

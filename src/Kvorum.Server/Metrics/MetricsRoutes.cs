@@ -1,4 +1,3 @@
-using Kvorum.Server.Doctor;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;

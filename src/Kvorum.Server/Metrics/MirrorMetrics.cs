@@ -1,4 +1,6 @@
-namespace Kvorum.Server.Mirror;
+using Kvorum.Server.Mirror;
+
+namespace Kvorum.Server;
 
 /// <summary>Writes the Redis mirror's metrics, if the node has a mirror.</summary>
 internal static class MirrorMetrics

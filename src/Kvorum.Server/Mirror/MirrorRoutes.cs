@@ -1,4 +1,3 @@
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Mirror;

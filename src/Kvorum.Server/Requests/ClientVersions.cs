@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server;
 
 /// <summary>Counts calls by the API version that etcd's Go client announces. Thread-safe without a lock.</summary>
 internal sealed class ClientVersions

@@ -118,7 +118,7 @@ internal sealed class RequestGate
 
     public RequestCounters Requests { get; } = new();
 
-    public Grpc.GrpcCounters GrpcCalls { get; } = new();
+    public GrpcCounters GrpcCalls { get; } = new();
 
     public NodeStatus Status => _node.Status;
 

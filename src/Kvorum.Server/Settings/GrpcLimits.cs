@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server;
 
 /// <summary>The fixed limits of the gRPC layer; the others are <see cref="RequestLimits"/>.</summary>
 internal static class GrpcLimits

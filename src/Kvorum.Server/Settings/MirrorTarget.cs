@@ -4,7 +4,7 @@ using System.Security.Authentication;
 using System.Text;
 using Kvorum.Protocol.Tls;
 
-namespace Kvorum.Server.Mirror;
+namespace Kvorum.Server;
 
 /// <summary>The Redis server, database and key prefix of a mirror.</summary>
 internal sealed record MirrorTarget(string Host, int Port, int Database)

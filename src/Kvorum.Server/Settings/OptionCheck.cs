@@ -215,10 +215,10 @@ internal static class OptionCheck
             return;
         }
 
-        Mirror.MirrorTarget target;
+        MirrorTarget target;
         try
         {
-            target = Mirror.MirrorTarget.Parse(url);
+            target = MirrorTarget.Parse(url);
         }
         catch (FormatException e)
         {

@@ -1,6 +1,4 @@
-using Kvorum.Server.Mirror;
-
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>
 /// Builds the status field that warns of ways to bypass or weaken authentication. The field is absent while

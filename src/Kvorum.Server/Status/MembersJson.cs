@@ -1,8 +1,7 @@
 using System.Text.Json;
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>A request's description of a member to add.</summary>
 internal sealed record NewMemberSpec(string Name, string PeerUrl, IReadOnlyList<string> ClientUrls, bool StaysLearner)

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Node;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>
 /// Formats the status as a Python dictionary literal with keys in a fixed order, for scripts that parse

@@ -1,11 +1,10 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Mirror;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server;
 
 /// <summary>Serves the node's status: <c>GET /</c> as JSON, and <c>GET /admin/status</c> as text.</summary>
 internal sealed class StatusRoutes(ServerContext context, StatusSources sources, Func<SelfReport> selfCheck)
@@ -55,7 +54,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var isForRoot = ClientRequest.Of(http).Caller.Check(new AccessRequirement(Access.Root)) is Refusal.None;
-        return JsonResponse.SendAsync(http, new StatusResponse(Report(isForRoot, http.Request)));
+        return JsonResponse.SendAsync(http, new StatusDocument(Report(isForRoot, http.Request)));
     }
 
     private async Task GetTextAsync(HttpContext http, RequestTarget target)

@@ -37,7 +37,7 @@ internal sealed class StatusSources(Func<long?> measureDisk)
     /// Returns the diagnostics about a split cluster, in which nodes that should be in this node's cluster are running
     /// in a different one.
     /// </summary>
-    public Func<IReadOnlyList<Doctor.Finding>> Splits { get; init; } = () => [];
+    public Func<IReadOnlyList<Finding>> Splits { get; init; } = () => [];
 
     public Func<Node.LogMarks> Marks { get; init; } = () => new();
 

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using Kvorum.Commands.Archive;
 using Kvorum.Server.Archive;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 using Microsoft.Extensions.Logging.Abstractions;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 

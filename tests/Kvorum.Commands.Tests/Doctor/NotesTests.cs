@@ -1,5 +1,4 @@
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Tests.Doctor;
 

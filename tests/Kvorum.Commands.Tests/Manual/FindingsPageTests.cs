@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using Kvorum.Server.Doctor;
+using Kvorum.Server;
 using static Kvorum.Commands.Tests.Manual.PageNumbers;
 
 namespace Kvorum.Commands.Tests.Manual;

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using Kvorum.Kv;
+using Kvorum.Server;
 using Kvorum.Server.Rest;
 
 namespace Kvorum.Fuzz;

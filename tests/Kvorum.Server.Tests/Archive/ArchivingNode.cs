@@ -1,7 +1,6 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Server.Archive;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Archive;

@@ -1,5 +1,4 @@
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Tests.Hosting;
 using static Kvorum.Server.Tests.Archive.ArchivingNode;
 

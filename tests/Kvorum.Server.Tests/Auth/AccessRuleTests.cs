@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Etcd;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Rest;

@@ -1,6 +1,5 @@
 using System.Text;
 using Kvorum.Kv;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Tests.Archive;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Peers;

@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Kvorum.Server.Doctor;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Server.Tests.Budget;

@@ -6,7 +6,6 @@ using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Etcd.Json;
 using Kvorum.Server.Grpc;
-using Kvorum.Server.Rest;
 
 namespace Kvorum.Server.Tests.Budget;
 

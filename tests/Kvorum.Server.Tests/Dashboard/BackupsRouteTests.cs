@@ -1,6 +1,5 @@
 using Kvorum.Server.Archive;
 using Kvorum.Server.Dashboard;
-using Kvorum.Server.Doctor;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Server.Tests.Dashboard;

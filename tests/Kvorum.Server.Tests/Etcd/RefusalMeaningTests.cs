@@ -1,7 +1,6 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
 using Kvorum.Server.Grpc;
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Hosting;

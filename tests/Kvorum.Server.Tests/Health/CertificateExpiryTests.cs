@@ -1,7 +1,6 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Kvorum.Server.Monitoring;
 
 namespace Kvorum.Server.Tests.Health;
 
@@ -30,7 +29,7 @@ public sealed class CertificateExpiryTests
         Assert.Contains("--peer-trusted-ca-file", Assert.Single(Find(new TlsCredentials(null, [old]))).What);
     }
 
-    private static Doctor.Finding[] Find(TlsCredentials credentials)
+    private static Finding[] Find(TlsCredentials credentials)
     {
         using var port = new LiveCredentials(new TlsFiles(), TlsFlags.Peers, credentials);
         return [.. CertificateExpiry.Of(port, "n1", Now)];

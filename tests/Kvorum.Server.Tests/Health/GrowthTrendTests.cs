@@ -1,6 +1,3 @@
-using Kvorum.Server.Doctor;
-using Kvorum.Server.Monitoring;
-
 namespace Kvorum.Server.Tests.Health;
 
 public sealed class GrowthTrendTests

@@ -1,6 +1,4 @@
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
-using Kvorum.Server.Monitoring;
 
 namespace Kvorum.Server.Tests.Health;
 

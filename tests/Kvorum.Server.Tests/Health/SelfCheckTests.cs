@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Kvorum.Protocol.Etcd;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Lab;
 

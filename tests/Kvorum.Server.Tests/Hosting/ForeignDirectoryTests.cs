@@ -1,5 +1,3 @@
-using Kvorum.Server.Doctor;
-
 namespace Kvorum.Server.Tests.Hosting;
 
 /// <summary>Equal settings give equal ids, but an old disk or a wiped first node costs only its own machine.</summary>

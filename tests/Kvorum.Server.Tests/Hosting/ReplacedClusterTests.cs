@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Server.Tests.Peers;
 using Kvorum.Server.Tests.Security;

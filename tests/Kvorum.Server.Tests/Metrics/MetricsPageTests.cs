@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using Kvorum.Node;
-using Kvorum.Server.Doctor;
 using Kvorum.Server.Tests.Health;
 using Microsoft.AspNetCore.Http;
 

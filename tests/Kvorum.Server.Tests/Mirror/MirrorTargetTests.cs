@@ -1,5 +1,3 @@
-using Kvorum.Server.Mirror;
-
 namespace Kvorum.Server.Tests.Mirror;
 
 public sealed class MirrorTargetTests

@@ -5,8 +5,6 @@ using System.Text.Json;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Server.Dashboard;
-using Kvorum.Server.Doctor;
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging;

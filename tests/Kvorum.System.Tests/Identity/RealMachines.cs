@@ -1,7 +1,6 @@
 using System.Net;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 
 namespace Kvorum.SystemTests.Identity;
 

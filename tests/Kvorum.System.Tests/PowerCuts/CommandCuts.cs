@@ -1,7 +1,6 @@
 using System.Text;
 using Kvorum.Client;
 using Kvorum.Server;
-using Kvorum.Server.Doctor;
 using static Kvorum.SystemTests.PowerCuts.Rack;
 
 namespace Kvorum.SystemTests.PowerCuts;

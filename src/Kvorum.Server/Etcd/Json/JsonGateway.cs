@@ -4,7 +4,6 @@ using System.Net.WebSockets;
 using System.Text.Json;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Grpc;
-using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 

@@ -1,3 +1,5 @@
+using Kvorum.Server.Grpc;
+
 namespace Kvorum.Server.Etcd.Json;
 
 /// <summary>
