@@ -217,7 +217,7 @@ public sealed partial class KvorumNode
             state.HardState.Term.Value, state.LogStart.ToString(), raft.LastEntry.ToString(), state.Applied.Value);
         _options.Observer?.Started(raft, _recovery.Machine, state);
         _events?.Started(raft);
-        _running = new Running(replica, raft, log, applier);
+        _running = new(replica, raft, log, applier, new StateFiles(_recovery, log, replica, _applierWorker));
         _repair = null;
         PrepareSegment();
         replica.Publish();

@@ -52,7 +52,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly long _ticksPerSecond;
     private volatile bool _isStarted;
     private volatile PeerLogRepair? _repair;
-    private volatile Running? _running;
+    private volatile RunningParts? _running;
     private Exception? _failure;
     private int _isStopping;
 
@@ -81,6 +81,9 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     public Task Stopped => _stopped.Task;
 
     internal SyncLatencyTracker Syncs => _syncs;
+
+    /// <summary>Null during a log repair.</summary>
+    internal StateFiles? Files => _running?.Files;
 
     public Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
@@ -479,11 +482,6 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             _running?.Log.Compactor.Stop(stopped);
         }
     }
-
-    /// <summary>
-    /// The components that are created only after the log has been opened and, if necessary, repaired.
-    /// </summary>
-    private sealed record Running(Replica Replica, RaftNode Raft, ReplicaLog Log, Applier Applier);
 
     /// <summary>
     /// After a failure, waits for the workers to finish their current work and then fails all waiting callers. It runs

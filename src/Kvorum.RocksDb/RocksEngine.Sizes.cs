@@ -11,11 +11,7 @@ public sealed partial class RocksEngine
     /// <summary>The maximum number of rows that one call reads to find their sizes.</summary>
     private const int CountedRowsMax = 4_096;
 
-    /// <summary>
-    /// The relative cost of reading a row to find its size. It equals the cost of scanning this many entries in the
-    /// list of obsolete history rows (<c>WorkEntry</c>), if those entries store the size themselves.
-    /// </summary>
-    private const int EntriesPerRead = 8;
+    private readonly CompactionSearch _search = new();
 
     private bool _mayStoreSizes;
 
@@ -44,12 +40,6 @@ public sealed partial class RocksEngine
 
     private bool _isShrinkWanted;
 
-    /// <summary>
-    /// The progress of <see cref="IEngine.FindCompactionKeeping"/>: the work list's entries before <c>Next</c> stand for
-    /// <c>Bytes</c> of uncompressed history. That holds while the list starts at <c>From</c>.
-    /// </summary>
-    private (byte[]? From, byte[] Next, long Bytes) _search;
-
     public long DataBytes
     {
         get
@@ -69,52 +59,12 @@ public sealed partial class RocksEngine
 
     public void LimitWaste(long bytesUsed) => Volatile.Write(ref _bytesGoal, bytesUsed);
 
-    public long FindCompaction(long bytes)
-    {
-        var revision = 0L;
-        bytes = _compression.ToRawBytes(bytes);
-        using var cursor = _database.Iterate(_workStart, Keys.Plain(_generation, Table.Superseded + 1, []));
-        var isAtKey = cursor.Seek(_workStart);
-        for (var entries = 0; isAtKey && entries < CountedRowsMax * EntriesPerRead && bytes > 0;)
-        {
-            entries += CostOf(cursor);
-            bytes -= WorkEntry.Bytes(_database, cursor, _database.NewestReads);
-            revision = Keys.RevisionOf(cursor.Key).Main;
-            isAtKey = cursor.MoveNext();
-        }
+    public long FindCompaction(long bytes) => Math.Min(
+        Revision, CompactionSearch.Freeing(_database, _generation, _workStart, _compression.ToRawBytes(bytes)));
 
-        return Math.Min(revision, Revision);
-    }
-
-    long? IEngine.FindCompactionKeeping(long bytes, long revisionMax)
-    {
-        revisionMax = Math.Min(revisionMax, Revision);
-        var excess = (_isCounted ? _sizes.History : 0) - _compression.ToRawBytes(bytes);
-        var (next, freed) = _search.From == _workStart && _search.Bytes <= excess
-            ? (_search.Next, _search.Bytes)
-            : (_workStart, 0);
-        using var cursor = _database.Iterate(next, Keys.Plain(_generation, Table.Superseded + 1, []));
-        var isAtKey = cursor.Seek(next);
-        for (var entries = 0; isAtKey; isAtKey = cursor.MoveNext())
-        {
-            var revision = Keys.RevisionOf(cursor.Key).Main;
-            var entryBytes = WorkEntry.Bytes(_database, cursor, _database.NewestReads);
-            var isFound = revision > revisionMax + 1 || freed + entryBytes > excess;
-            if (isFound || entries >= CountedRowsMax)
-            {
-                _search = (_workStart, cursor.Key.ToArray(), freed);
-
-                // A tombstone is listed under the revision after its delete, among the rows of that revision. Stop two
-                // revisions earlier, so that a delete stays whole while any of its tombstones do.
-                return isFound ? Math.Clamp(revision - 2, 0, revisionMax) : null;
-            }
-
-            entries += CostOf(cursor);
-            freed += entryBytes;
-        }
-
-        return revisionMax;
-    }
+    long? IEngine.FindCompactionKeeping(long bytes, long revisionMax) => _search.FreeingAtMost(
+        _database, _generation, _workStart, (_isCounted ? _sizes.History : 0) - _compression.ToRawBytes(bytes),
+        Math.Min(revisionMax, Revision));
 
     void IEngine.RequestShrink() => Volatile.Write(ref _isShrinkWanted, true);
 
@@ -129,8 +79,6 @@ public sealed partial class RocksEngine
                 $"'{_path}' has {free >> 20} MiB free; its next files may need {needed >> 20} MiB.", noSpace);
         }
     }
-
-    private static int CostOf(Iterator entry) => ((Obsolete)entry.Key[^1] & Obsolete.Sized) != 0 ? 1 : EntriesPerRead;
 
     private void StoreSizes(Batch batch)
     {
@@ -222,7 +170,8 @@ public sealed partial class RocksEngine
             }
         }
 
-        if ((_droppedBytes == 0 && !isShrinkWanted) || (!_isCounted && (isDropping || _reclaimAboveBytes == long.MaxValue)))
+        if ((_droppedBytes == 0 && !isShrinkWanted)
+            || (!_isCounted && (isDropping || _reclaimAboveBytes == long.MaxValue)))
         {
             return false;
         }

@@ -45,7 +45,8 @@ internal static class HistoryCostScenario
     private static async Task<(Side Side, double Cpu, double P99)[]> MeasureAsync(Side[] sides, TimeSpan time)
     {
         using var workspace = new Workspace("history-cost");
-        var runs = Array.ConvertAll(sides, side => new Run(side, workspace.StartCluster(side.Program, 1, side.Flags)[0]));
+        var runs = Array.ConvertAll(
+            sides, side => new Run(side, workspace.StartCluster(side.Program, 1, side.Flags)[0]));
         Array.ForEach(runs, run => run.Node.WaitUntilHealthy());
         for (var clock = Stopwatch.StartNew(); clock.Elapsed < time;)
         {

@@ -4,7 +4,8 @@ namespace Kvorum.Benchmarks;
 
 /// <summary>
 /// <c>history-soak [minutes] [engine]</c>: three nodes with a limit on history, under writes, a watch and a contended
-/// lock of the .NET client. The leader is killed and restarted every quarter of the time. Exits with 1 if a call failed.
+/// lock of the .NET client. The leader is killed and restarted every quarter of the time. Exits with 1 if a call
+/// failed.
 /// </summary>
 internal sealed class HistorySoakScenario(KvorumClient client, CancellationToken stop)
 {

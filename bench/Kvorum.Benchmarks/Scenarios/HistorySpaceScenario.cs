@@ -4,7 +4,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Benchmarks;
 
-/// <summary>The memory and disk space of one node whose ten keys are overwritten with random values of 100 kB.</summary>
+/// <summary>The memory and disk space of one node whose ten keys get new random values of 100 kB.</summary>
 internal static class HistorySpaceScenario
 {
     private const int ValueBytes = 100_000;
@@ -12,7 +12,7 @@ internal static class HistorySpaceScenario
 
     private static readonly string[] Engines = ["memory", "rocksdb"];
 
-    /// <summary><c>history-limit [MB] [MB per second, or 0] [engines]</c>: the peaks under a limit, and a restart.</summary>
+    /// <summary><c>history-limit [MB] [MB per second, or 0] [engines]</c>: peaks under a limit; a restart.</summary>
     public static async Task<int> RunLimitAsync(Arguments arguments)
     {
         var (megabytes, rate) = (arguments.Count(0, 4_000), arguments.Count(1, 10, min: 0));
@@ -79,7 +79,8 @@ internal static class HistorySpaceScenario
     public static double MemoryOf(StoreNode node) => node.MemoryMebibytes("RssAnon");
 
     /// <summary>Unlike <c>du</c>, this does not fail if the node deletes a file meanwhile.</summary>
-    public static double DiskOf(StoreNode node) => Directory.EnumerateFiles(node.DataPath, "*", SearchOption.AllDirectories)
+    public static double DiskOf(StoreNode node) => Directory
+        .EnumerateFiles(node.DataPath, "*", SearchOption.AllDirectories)
         .Select(path => new FileInfo(path)).Sum(file => file.Exists ? file.Length : 0) / (double)(1 << 20);
 
     private static async Task OverwriteAsync(StoreNode node, int megabytes, int rate)
@@ -92,7 +93,8 @@ internal static class HistorySpaceScenario
             var early = rate == 0 ? 0 : (i * ValueBytes / (rate * 1e6)) - clock.Elapsed.TotalSeconds;
             await Task.Delay(TimeSpan.FromSeconds(Math.Max(0, early)));
             Random.Shared.NextBytes(value);
-            var put = new V3.PutRequest { Key = TenantCaller.Bytes($"k{i % Keys}"), Value = ByteString.CopyFrom(value) };
+            var key = TenantCaller.Bytes($"k{i % Keys}");
+            var put = new V3.PutRequest { Key = key, Value = ByteString.CopyFrom(value) };
             await caller.CallAsync("KV/Put", put);
         }
     }

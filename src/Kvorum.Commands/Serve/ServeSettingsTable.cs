@@ -86,15 +86,7 @@ internal static class ServeSettingsTable
         OfServer("quota-backend-bytes", "BYTES", "Data size above which puts fail; -1: no limit.",
             "half the memory; none on RocksDB",
             (options, text) => options with { EngineBytesMax = Amount.Quota(text) }),
-        new("auto-compaction-mode", "periodic|revision", "Unit of --auto-compaction-retention.", "periodic",
-            (settings, text) => settings with { AutoCompactionMode = SettingText.OneOf<CompactionMode>(text) }),
-        new("auto-compaction-retention", "TIME|COUNT", "History to keep: hours, 1h30m or revisions; 0: all.",
-            "what fits; 0 as etcd",
-            (settings, text) => settings with { AutoCompactionRetention = text }),
-        OfServer("history-bytes", "BYTES", "History beyond which the oldest is dropped; 0: no limit.", "0",
-            (options, text) => options with { HistoryBytesMax = Amount.HistoryLimit(text) }),
-        OfServer("local-nodes", "COUNT", "Nodes that share this machine's memory for history.", "1",
-            (options, text) => options with { LocalNodes = (int)Amount.Count(text, 1, 1_000) }),
+        .. History(),
         OfServer("cors", "ORIGINS", "Origins allowed to make browser requests, or *.", "none",
             (options, text) => options with { AllowedOrigins = SettingText.Origins(text) }),
         .. TlsSettings.All,
@@ -179,6 +171,19 @@ internal static class ServeSettingsTable
             (options, text) => Amount.GoDuration(text, TimeSpan.FromMilliseconds(100)) is { Ticks: > 0 } interval
                 ? options with { WatchProgressInterval = interval }
                 : options),
+    ];
+
+    private static Setting[] History() =>
+    [
+        new("auto-compaction-mode", "periodic|revision", "Unit of --auto-compaction-retention.", "periodic",
+            (settings, text) => settings with { AutoCompactionMode = SettingText.OneOf<CompactionMode>(text) }),
+        new("auto-compaction-retention", "TIME|COUNT", "History to keep: hours, 1h30m or revisions; 0: all.",
+            "what fits; 0 as etcd",
+            (settings, text) => settings with { AutoCompactionRetention = text }),
+        OfServer("history-bytes", "BYTES", "History beyond which the oldest is dropped; 0: no limit.", "0",
+            (options, text) => options with { HistoryBytesMax = Amount.HistoryLimit(text) }),
+        OfServer("local-nodes", "COUNT", "Nodes that share this machine's memory for history.", "1",
+            (options, text) => options with { LocalNodes = (int)Amount.Count(text, 1, 1_000) }),
     ];
 
     private static Setting[] Engine() =>

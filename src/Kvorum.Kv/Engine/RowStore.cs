@@ -31,8 +31,8 @@ internal sealed class RowStore
     private long _trimmed;
 
     /// <summary>
-    /// The progress of <see cref="FindCompactionKeeping"/>: the rows before <c>Next</c> have made <c>Bytes</c> obsolete.
-    /// That holds until a compaction moves <c>From</c>.
+    /// The progress of <see cref="FindCompactionKeeping"/>: the rows before <c>Next</c> have made <c>Bytes</c>
+    /// obsolete. That holds until a compaction moves <c>From</c>.
     /// </summary>
     private ((long Start, long Trimmed) From, long Next, long Bytes) _search;
 

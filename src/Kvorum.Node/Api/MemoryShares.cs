@@ -6,6 +6,11 @@ namespace Kvorum.Node;
 /// </summary>
 internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, bool ReducesQuota = false)
 {
+    /// <summary>
+    /// The amount of history that is not worth dropping, since it would save too little disk or memory.
+    /// </summary>
+    public const long HistoryBytesMin = 4 << 20;
+
     private const long MiB = 1024 * 1024;
 
     /// <summary>The limit for commands that are not in a log yet.</summary>

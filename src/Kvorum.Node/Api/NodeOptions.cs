@@ -374,7 +374,7 @@ public sealed record NodeOptions
             HistoryAge is null || HistoryRevisions is null, nameof(HistoryRevisions),
             $"no value when {nameof(HistoryAge)} is set", HistoryRevisions);
         Require(
-            HistoryBytesMax is 0 or >= MemoryArbiter.HistoryBytesMin, nameof(HistoryBytesMax), "0, or at least 4 MiB",
+            HistoryBytesMax is 0 or >= MemoryShares.HistoryBytesMin, nameof(HistoryBytesMax), "0, or at least 4 MiB",
             HistoryBytesMax);
         Require(WatchRecentEventsMax > 0, nameof(WatchRecentEventsMax), "at least 1", WatchRecentEventsMax);
         Require(WatchQueuedEventsMax > 0, nameof(WatchQueuedEventsMax), "at least 1", WatchQueuedEventsMax);

@@ -11,11 +11,6 @@ namespace Kvorum.Node;
 internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
 {
     /// <summary>
-    /// The amount of history that is not worth dropping, since it would save too little disk or memory.
-    /// </summary>
-    public const long HistoryBytesMin = 4 << 20;
-
-    /// <summary>
     /// A fixed allowance for the memory chunks that an engine has allocated but not filled. It does not grow with the
     /// amount of data.
     /// </summary>
@@ -37,7 +32,7 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
     /// allowance for history.
     /// </summary>
     public long KeptBytes => machine.BytesUsed - machine.Engine.HistoryBytes
-        + Math.Min(HistoryBytesMin, _shares.BytesMax / 16);
+        + Math.Min(MemoryShares.HistoryBytesMin, _shares.BytesMax / 16);
 
     /// <summary>Returns the most memory that a defragmented engine needs for this much data.</summary>
     public static long WithWaste(long dataBytes) => (dataBytes / 8 * 9) + WasteBytesMin;

@@ -49,7 +49,7 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     {
         var engine = machine.Engine;
         if (now >= _nextTick && !_isMeasuring && options.FreeDiskBytes is { } freeBytes
-            && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > MemoryArbiter.HistoryBytesMin))
+            && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > MemoryShares.HistoryBytesMin))
         {
             _nextTick = now + options.TicksOf(TimeSpan.FromSeconds(1));
             _measuredIndex = engine.Applied.Value;
@@ -110,6 +110,6 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
         // enough free space for the new snapshot.
         return Math.Max(
             engine.KeepsRecords || share <= free ? share : free / 2,
-            HistoryTrimmer.LimitThatKeeps(live + Math.Max(MemoryArbiter.HistoryBytesMin, free / ShareDivisor)));
+            HistoryTrimmer.LimitThatKeeps(live + Math.Max(MemoryShares.HistoryBytesMin, free / ShareDivisor)));
     }
 }

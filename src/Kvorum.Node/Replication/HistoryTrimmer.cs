@@ -121,7 +121,7 @@ internal sealed class HistoryTrimmer(
     {
         var machine = state.Machine;
         var configured = options.LimitsHistory(machine) ? options.HistoryBytesMax : long.MaxValue;
-        var shared = Share < long.MaxValue ? Math.Max(MemoryArbiter.HistoryBytesMin, Share - LiveBytes) : long.MaxValue;
+        var shared = Share < long.MaxValue ? Math.Max(MemoryShares.HistoryBytesMin, Share - LiveBytes) : long.MaxValue;
         var bytesMax = raft.Leader is null || machine.IsCorrupt ? long.MaxValue : Math.Min(configured, shared);
         var revision = _limit.OnTick(now, bytesMax, bytesMax < long.MaxValue ? OldEnough(now) : 0);
         if (Trim(now, revision) && IsLogDue(now, ref _nextLimitLog))

@@ -7,6 +7,10 @@ internal static class Notes
     private const long HistoryBytesMin = 1L << 30;
     private const int HistoryPerLiveMin = 10;
 
+    /// <summary>Returns the subdirectories of a data directory in which a restore has set data aside.</summary>
+    public static string[] ReplacedIn(string dataPath) =>
+        Directory.Exists(dataPath) ? Directory.GetDirectories(dataPath, "replaced-*Z") : [];
+
     /// <summary>Returns the notes that a node gives about itself.</summary>
     /// <param name="replaced">The folders of its data directory in which a restore has set data aside.</param>
     public static IEnumerable<Note> OfOneNode(NodeReport node, ServerOptions options, string[] replaced)

@@ -14,7 +14,7 @@ internal sealed partial class SelfCheck(
 
     private readonly long _startedAt = context.Time.GetTimestamp();
     private readonly bool _hadMemberFile = HasMemberFile(context.Options);
-    private readonly string[] _replacedData = FormerFiles.ReplacedIn(context.Options.DataPath);
+    private readonly string[] _replacedData = Notes.ReplacedIn(context.Options.DataPath);
     private readonly GrowthTrend _data = new();
     private readonly GrowthTrend _disk = new();
 

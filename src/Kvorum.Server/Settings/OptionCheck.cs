@@ -204,7 +204,7 @@ internal static class OptionCheck
         Require(
             age is null || revisions is null, Option, "a time or a number of revisions", $"{age} and {revisions}");
         Require(
-            options.HistoryBytesMax is 0 or >= Node.MemoryArbiter.HistoryBytesMin, "history-bytes",
+            options.HistoryBytesMax is 0 or >= Node.MemoryShares.HistoryBytesMin, "history-bytes",
             "at least 4 MiB, or 0 for no limit", $"{options.HistoryBytesMax}");
     }
 

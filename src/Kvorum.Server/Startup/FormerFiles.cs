@@ -56,10 +56,6 @@ internal sealed class FormerFiles(ServerOptions options)
         _disk.SyncDirectory(options.DataPath);
     }
 
-    /// <summary>Returns the subdirectories that <see cref="MoveAside"/> has left in a data directory.</summary>
-    public static string[] ReplacedIn(string dataPath) =>
-        Directory.Exists(dataPath) ? Directory.GetDirectories(dataPath, "replaced-*Z") : [];
-
     /// <summary>Moves the data into a subdirectory before a restore. The operator deletes it later.</summary>
     /// <returns>The subdirectory.</returns>
     /// <exception cref="IOException">The node runs, or a file cannot be renamed.</exception>

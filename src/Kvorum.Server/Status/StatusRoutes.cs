@@ -71,7 +71,6 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
     {
         var health = selfCheck();
         var status = context.Status;
-        var mirror = sources.Mirror?.Current;
         var followers = status.Members.Where(member => status.Role is NodeRole.Leader && member.Node != status.Node);
         return new NodeReport
         {
@@ -116,7 +115,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             IsOutdated = context.Gate.IsOutdated || !context.Gate.IsAuthKnown,
             IsRepairing = status.Mending is not null,
             Alarms = [.. status.Alarms.Select(alarm => NameOf(alarm.Kind)).Distinct()],
-            Mirror = mirror is null ? null : MirrorJson.ReportOf(mirror, status.Revision, isForRoot),
+            Mirror = MirrorOf(status, isForRoot),
             Backup = sources.Backup(),
             Archive = sources.Archive(),
             Time = context.Time.GetUtcNow(),
@@ -138,6 +137,9 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             SelfCheck = isForRoot ? health : health with { Shortages = null },
         };
     }
+
+    private MirrorReport? MirrorOf(NodeStatus status, bool isForRoot) =>
+        sources.Mirror?.Current is { } mirror ? MirrorJson.ReportOf(mirror, status.Revision, isForRoot) : null;
 
     private SortedDictionary<string, T> ByName<T>(IEnumerable<MemberStatus> members, Func<MemberStatus, T> valueOf)
     {

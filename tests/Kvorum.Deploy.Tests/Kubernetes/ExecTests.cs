@@ -13,7 +13,8 @@ public sealed partial class ExecTests(ControlPlane plane)
     private const int NotFound = 3;
 
     /// <summary>Their commands start nodes, or need etcd, a lab, an application or further machines.</summary>
-    private static readonly string[] OtherPages = ["coming-from", "discovery", "lab", "migrate", "operations", "verify"];
+    private static readonly string[] OtherPages =
+        ["coming-from", "discovery", "lab", "migrate", "operations", "verify"];
 
     [Fact]
     public Task The_commands_of_the_guides_work_in_a_secure_pod() => Release.RunAsync(plane, async release =>

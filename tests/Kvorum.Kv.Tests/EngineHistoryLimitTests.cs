@@ -1,6 +1,7 @@
 namespace Kvorum.Kv.Tests;
 
-public abstract partial class EngineContractTests
+/// <summary>The contract of <see cref="IEngine.FindCompactionKeeping"/>, for each engine's tests.</summary>
+public abstract class EngineHistoryLimitTests
 {
     [Fact]
     public void A_compaction_that_keeps_bytes_of_history_drops_all_that_is_older()
@@ -41,6 +42,8 @@ public abstract partial class EngineContractTests
         Assert.InRange(Search(engine, KeptBytes), deleted + 1, script.Revision - 100);
         Assert.InRange(Search(engine, engine.HistoryBytes / 10 * 9), 0, deleted - 1);
     }
+
+    protected abstract IEngine Open();
 
     private static long Search(IEngine engine, long keptBytes, long revisionMax = long.MaxValue) => Enumerable
         .Range(0, 100).Select(_ => engine.FindCompactionKeeping(keptBytes, revisionMax)).OfType<long>().First();

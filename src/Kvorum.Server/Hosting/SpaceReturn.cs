@@ -65,20 +65,20 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
     public async Task RunAsync(CancellationToken stop)
     {
         // The replay may drop most of the loaded snapshot before the first sample.
-        _peakBytes = context.Gate.LocalNode?.RestartBytes.Snapshot ?? 0;
+        _peakBytes = context.Gate.LocalNode?.Files?.RestartBytes.Snapshot ?? 0;
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1), context.Time);
         while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
         {
             var status = context.Status;
             _peakBytes = Math.Max(_peakBytes, status.DataBytes);
-            if (_demand.Add(status.DataBytes) is not { } needed || context.Gate.LocalNode is not { } node)
+            if (_demand.Add(status.DataBytes) is not { } needed || context.Gate.LocalNode?.Files is not { } files)
             {
                 continue;
             }
 
-            ReturnDisk(node, status, needed + node.SessionBytes);
+            ReturnDisk(files, status, needed + files.SessionBytes);
             _committed = status.CommitIndex;
-            if (!node.KeepsStateOnDisk && IsMemoryDue(_peakBytes, needed))
+            if (!files.BelongToEngine && IsMemoryDue(_peakBytes, needed))
             {
                 _peakBytes = needed;
                 await HeapLimit.ReturnFreedAsync(context.Options, context.Time, stop).ConfigureAwait(false);
@@ -86,10 +86,10 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
         }
     }
 
-    private void ReturnDisk(KvorumNode node, NodeStatus status, long needed)
+    private void ReturnDisk(StateFiles files, NodeStatus status, long needed)
     {
-        var (snapshotBytes, logBytes) = node.RestartBytes;
-        var isDue = node.KeepsStateOnDisk
+        var (snapshotBytes, logBytes) = files.RestartBytes;
+        var isDue = files.BelongToEngine
             ? IsMergeDue(status.EngineBytes, needed)
             : IsSnapshotDue(ReplaceableBytes(snapshotBytes, logBytes, context.Options), needed)
                 && !IsLogNeeded(status, _committed, sources.Archive());
@@ -99,7 +99,7 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
         _dueWindows = isDue && hasRoom ? _dueWindows + 1 : 0;
         if (int.IsPow2(_dueWindows))
         {
-            node.ShrinkFiles();
+            files.Shrink();
         }
     }
 }

@@ -1,0 +1,6 @@
+namespace Kvorum.Kv.Tests;
+
+public sealed class MemoryHistoryLimitTests : EngineHistoryLimitTests
+{
+    protected override IEngine Open() => MemoryEngine.Create();
+}
