@@ -28,7 +28,7 @@ jobs:
         with:
           dotnet-version: 10.0.x # The newest SDK. global.json names only the oldest that works.
       - run: dotnet restore # Not locked: the lock files name packages of one SDK version.
-      - run: dotnet build --no-restore
+      - run: dotnet build --no-restore -p:RunAnalyzers=true
       - name: Run clusters of real processes
         run: dotnet test --project tests/Kvorum.Platform.Tests --no-build --filter-trait Campaign=sample
         env:
