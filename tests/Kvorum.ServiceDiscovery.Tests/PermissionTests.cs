@@ -17,23 +17,48 @@ public sealed class PermissionTests
         await CheckAsync(etcd.ClientUrl);
     }
 
-    private static async Task CheckAsync(string url)
+    [Fact]
+    public Task An_instance_whose_watch_a_quota_refuses_stays_listed_and_logs_that_once() =>
+        Cluster.RunAsync(1, async cluster =>
+        {
+            var url = (await cluster.LeaderAsync()).ClientUrl;
+            using var root = new KvorumClient(As("root", url));
+            await AddUsersAsync(root, "root", "orders");
+            await root.Auth.GrantPermissionAsync("orders", PermissionType.ReadWrite, KeyRange.Prefix("services/"));
+            await root.Quotas.SetUserAsync("orders", new UserLimits { Watchers = 0 });
+            await root.Auth.EnableAsync();
+
+            await using var service = await App.ServiceAsync(As("orders", url), "orders");
+            await service.LogsAsync("quota exceeded", times: 3);
+
+            Assert.Single(await root.EntriesAsync("orders"));
+            Assert.Single(service.Logged("Registered"));
+            Assert.Single(service.Logged("Error: "));
+        });
+
+    private static string As(string user, string url) =>
+        $"{SharedNode.EndpointsOf(url)};User={user};Password=password-of-{user}";
+
+    private static async Task AddUsersAsync(KvorumClient root, params string[] users)
     {
-        string As(string user) => $"{SharedNode.EndpointsOf(url)};User={user};Password=password-of-{user}";
-        using var root = new KvorumClient(As("root"));
-        foreach (var user in (string[])["root", "orders", "caller"])
+        foreach (var user in users)
         {
             await root.Auth.AddUserAsync(user, $"password-of-{user}");
             await root.Auth.AddRoleAsync(user);
             await root.Auth.GrantRoleAsync(user, user);
         }
+    }
 
+    private static async Task CheckAsync(string url)
+    {
+        using var root = new KvorumClient(As("root", url));
+        await AddUsersAsync(root, "root", "orders", "caller");
         var own = KeyRange.Prefix("services/orders/");
         await root.Auth.GrantPermissionAsync("orders", PermissionType.Write, own);
         await root.Auth.GrantPermissionAsync("caller", PermissionType.Read, own);
         await root.Auth.EnableAsync();
-        await using var service = await App.ServiceAsync(As("orders"), "orders");
-        await using var caller = await App.CallerAsync(As("caller"), ["orders"]);
+        await using var service = await App.ServiceAsync(As("orders", url), "orders");
+        await using var caller = await App.CallerAsync(As("caller", url), ["orders"]);
         await service.LogsAsync("needs to read and write the prefix services/orders/", times: 2);
         await caller.LogsAsync("needs to read the whole prefix", times: 2);
         Assert.Single(service.Logged("Error: "));

@@ -42,7 +42,7 @@ public sealed class AmountTests
     {
         var forms = new Dictionary<string, (string Plain, string Typed)>
         {
-            ["BYTES"] = ("1572864", "1.5 Mi"),
+            ["BYTES"] = ("4718592", "4.5 Mi"),
             ["COUNT"] = ("1000", "1e3"),
             ["MS"] = ("1500", "1.5 S"),
             ["TIME"] = ("168h", "7d"),
