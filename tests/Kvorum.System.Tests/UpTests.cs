@@ -134,16 +134,17 @@ public sealed class UpTests : IDisposable
     {
         Assert.SkipWhen(RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
         var port = FreePorts.Block(30);
-        string[] arguments = ["--engine", "rocksdb"];
+        string[] arguments = ["--engine", "rocksdb", "--verbose"];
         for (var start = 0; start < 2; start++)
         {
             using var up = Up(port, arguments);
             await Wait.UntilAsync("the table", Wait.Usual, () => IsReady(up));
             Assert.True(Directory.Exists(_directory.At("cluster/n2/engine")));
+            Assert.Contains(" --local-nodes 1 ", up.Output, StringComparison.Ordinal); // Only a new one needs memory.
             up.Signal(KvorumProcess.SigTerm);
             Assert.Equal(0, await up.WaitForExitAsync(Wait.Usual));
             Directory.Delete(_directory.At("cluster/n2"), recursive: true);
-            arguments = [];
+            arguments = ["--verbose"];
         }
     }
 

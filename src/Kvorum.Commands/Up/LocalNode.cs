@@ -49,14 +49,16 @@ internal sealed class LocalNode : IDisposable
 
     private bool HasData => File.Exists(Path.Combine(DataDir, MemberFile));
 
+    private bool HasEngineFiles => Directory.Exists(EngineChoice.PathIn(DataDir));
+
     /// <summary>The program and arguments of the node's 'serve' command.</summary>
     public IReadOnlyList<string> Command { get; set; } = [];
 
     /// <summary>The URL of the node's Redis mirror; null for none.</summary>
     public string? MirrorUrl { get; private set; }
 
-    /// <summary>How many nodes run on this machine.</summary>
-    private int LocalNodes { get; set; } = 1;
+    /// <summary>How many nodes keep their data in this machine's memory. Those on RocksDB need no share.</summary>
+    private int LocalNodes { get; set; }
 
     public int Pid { get; private set; }
 
@@ -104,11 +106,13 @@ internal sealed class LocalNode : IDisposable
         // directory must derive the same id again.
         var first = nodes[..cluster.Nodes];
         var engine = settings.Engine ?? EngineOf(nodes);
+        var inMemory = nodes.Count(node =>
+            settings.Engine is null && node.HasData ? !node.HasEngineFiles : engine is not EngineKind.RocksDb);
         foreach (var node in nodes)
         {
             var members = string.Join(
                 ',', first.Union([node]).Select(member => $"{member.Name}={UrlText(member.PeerUrl)}"));
-            node.LocalNodes = nodes.Length;
+            node.LocalNodes = inMemory;
             node.Command =
             [
                 .. ThisProgram(),
@@ -134,8 +138,9 @@ internal sealed class LocalNode : IDisposable
     /// name is invalid or the ports are in use.
     /// </summary>
     /// <param name="member">The client URL of the member to join through.</param>
+    /// <param name="planned">The nodes that were started with the cluster.</param>
     public static LocalNode? PlanJoin(
-        UpSettings settings, ClusterFile cluster, LocalAccess access, string name, Uri member)
+        UpSettings settings, ClusterFile cluster, LocalAccess access, string name, Uri member, List<LocalNode> planned)
     {
         if (!int.TryParse(name.AsSpan(1), CultureInfo.InvariantCulture, out var number) || number is < 1 or > NodesMax)
         {
@@ -143,7 +148,7 @@ internal sealed class LocalNode : IDisposable
         }
 
         var node = At(settings.DataDir, name, cluster.Port + (10 * (number - 1)), access.Scheme);
-        node.LocalNodes = Math.Max(cluster.Nodes, number);
+        node.LocalNodes = planned[0].LocalNodes + Math.Max(1, number - planned.Count);
         node.Command = JoinCommand(
             name, Path.GetFullPath(node.DataDir), node.ClientUrl.Port, node.LocalNodes, UrlText(member), access,
             settings);
@@ -202,7 +207,7 @@ internal sealed class LocalNode : IDisposable
             StandardErrorEncoding = Encoding.UTF8,
             UseShellExecute = false,
         };
-        start.Environment.TryAdd("KVORUM_LOCAL_NODES", $"{LocalNodes}");
+        start.Environment.TryAdd("KVORUM_LOCAL_NODES", $"{Math.Max(1, LocalNodes)}");
         editEnvironment?.Invoke(start.Environment);
         var process = Process.Start(start) ?? throw new InvalidOperationException($"'{Command[0]}' did not start.");
         _process?.Dispose();
@@ -308,7 +313,7 @@ internal sealed class LocalNode : IDisposable
     private static EngineKind? EngineOf(IEnumerable<LocalNode> nodes)
     {
         var areOnDisk = nodes.Where(node => node.HasData)
-            .Select(node => Directory.Exists(EngineChoice.PathIn(node.DataDir)))
+            .Select(node => node.HasEngineFiles)
             .Distinct()
             .ToArray();
         return areOnDisk is [true] ? EngineKind.RocksDb : null;

@@ -62,7 +62,7 @@ internal static class UpRun
         var output = new UpOutput(settings, access);
         var supervisor = settings.IsLab
             ? new ProcessSupervisor(
-                own, output, (name, member) => LocalNode.PlanJoin(settings, cluster, access, name, member))
+                own, output, (name, member) => LocalNode.PlanJoin(settings, cluster, access, name, member, nodes))
             : null;
         using var status = new NodeStatus(nodes, access);
         var watch = new ClusterMonitor(status, output, stop.Task);
