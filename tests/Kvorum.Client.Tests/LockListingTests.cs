@@ -98,7 +98,6 @@ public sealed class LockListingTests(ClusterFixture nodes)
     });
 
     [Fact]
-    [Trait("Campaign", "sample")]
     public async Task The_command_line_shows_dead_letters_and_requeues_one_or_all()
     {
         var jobs = new DistributedQueue<string>(_client, "letters/jobs") { AttemptsMax = 2 };
