@@ -41,16 +41,34 @@ internal sealed record AcceptedDifference(string Row, string Reason, Func<Differ
         new(
             "match `no leader` after a Go client's write in a node's first 5 s",
             "The node cannot tell it from a client that has another member. A delay is better than a failure.",
-            d => d is { Subject: Subject.Server, Part: Report.Call, New.Class: not OutcomeClass.Wrong }
+            d => d is { Subject: Subject.Server, Part: Report.Call }
                 && d.Trial is { IsGo: true, Client: not ClientKind.GoRequiringLeader }
                 && (d.Trial.Route is Route.OneEndpoint || d.Scene.IsOutage)
                 && d.Scene.State.Name is not ("healthy" or "lone survivor" or "cut off")
                 && d.Old.Error is "etcdserver: no leader"
                 && (d.New.Class is OutcomeClass.Right or OutcomeClass.NoEffect || d.New.Error is Outcome.NoEnd
                     || d.New.Error.Contains("deadline", StringComparison.OrdinalIgnoreCase))),
+        new(
+            "read locally over gRPC from a node in `restore-waits` or `foreign-directory`",
+            "The old result was wrong. It came from a history that is not the cluster's.",
+            d => IsRefusedSince07(d) && d.Trial.Route is not Route.ThreeEndpoints
+                && (d.Part is Report.IdleWatch or Report.BusyWatch
+                    || d is { Part: Report.Call, Trial.Call: "LocalRange" or "PastWatch" or "Watch" })),
+        new(
+            "match `no leader` after a Go client's write",
+            "0.6 and 0.7 conflict. Since 0.7, the same refusal lets a client with other members succeed.",
+            d => IsRefusedSince07(d) && d.Trial is { IsGo: true, Route: Route.OneEndpoint }
+                && d.Old.Error is "etcdserver: no leader"),
     ];
 
-    public static AcceptedDifference? Find(Difference difference) => Array.Find(All, one => one.Matches(difference));
+    /// <summary>A wrong result is never accepted.</summary>
+    public static AcceptedDifference? Find(Difference difference) =>
+        difference.New.Class is OutcomeClass.Wrong ? null : Array.Find(All, one => one.Matches(difference));
 
     public static bool Covers(Difference difference) => Find(difference) is not null;
+
+    /// <summary>Whether the bad member has another history than the majority, which the release served.</summary>
+    private static bool IsRefusedSince07(Difference d) =>
+        d is { Release: "0.5" or "0.6", Subject: Subject.Server }
+        && d.Scene.State.Name is "restore-waits" or "foreign-directory";
 }

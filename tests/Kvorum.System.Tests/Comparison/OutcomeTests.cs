@@ -22,6 +22,31 @@ public sealed class OutcomeTests
     }
 
     [Fact]
+    public void No_accepted_difference_covers_a_wrong_result_a_library_or_a_healthy_cluster()
+    {
+        string[] calls = ["Put", "LeaseGrant", "LocalRange", "Watch"];
+        var differences = (
+            from release in (string[])["0.6", "0.7"]
+            from scene in Scene.All(new(1))
+            from subject in Enum.GetValues<Subject>()
+            from client in Enum.GetValues<ClientKind>()
+            from call in calls
+            from deadline in (int[])[0, 2]
+            from old in Enum.GetValues<OutcomeClass>()
+            from now in Enum.GetValues<OutcomeClass>()
+            where old is not OutcomeClass.Wrong && now >= old
+            select new Difference(
+                release, scene, subject, new(client, Route.OneEndpoint, call, deadline), Report.Call,
+                new(old, TimeSpan.FromSeconds(1.9), true, "etcdserver: no leader"),
+                new(now, TimeSpan.FromSeconds(20), true, Outcome.NoEnd))).Where(AcceptedDifference.Covers).ToList();
+
+        Assert.Equal(AcceptedDifference.All.Length, differences.Select(AcceptedDifference.Find).Distinct().Count());
+        Assert.DoesNotContain(
+            differences,
+            d => d is { New.Class: OutcomeClass.Wrong } or { Subject: Subject.Library } or { Scene.IsHealthy: true });
+    }
+
+    [Fact]
     public void Each_accepted_difference_has_its_row_in_the_upgrade_guide()
     {
         var guide = Repository.Read("docs/guide/upgrades.md");
