@@ -98,6 +98,21 @@ public sealed class LockListingTests(ClusterFixture nodes)
     });
 
     [Fact]
+    public async Task The_command_line_requeues_the_dead_letter_that_it_lists()
+    {
+        var jobs = new DistributedQueue<string>(_client, "letter/jobs") { AttemptsMax = 1 };
+        await jobs.EnqueueAsync("a");
+        await (await jobs.TakeAsync()).DisposeAsync();
+        var id = $"{(await jobs.ReadDeadLettersAsync().SingleAsync()).Key}"[^36..];
+
+        Assert.Matches($"\n{id} +1 +\"a\"", await DeadLettersAsync(0, "list", "letter/jobs"));
+        await DeadLettersAsync(0, "requeue", "letter/jobs", id);
+
+        Assert.Equal("a", await jobs.DequeueAsync());
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_command_line_shows_dead_letters_and_requeues_one_or_all()
     {
         var jobs = new DistributedQueue<string>(_client, "letters/jobs") { AttemptsMax = 2 };
@@ -108,25 +123,17 @@ public sealed class LockListingTests(ClusterFixture nodes)
         }
 
         var id = $"{(await jobs.ReadDeadLettersAsync().SingleAsync(letter => letter.Value == "b")).Key}"[^36..];
-        Assert.Matches($"\n{id} +2 +\"b\"", await RunAsync(0, "list", "letters/jobs"));
-        await RunAsync(2, "requeue", "letters/jobs");
-        await RunAsync(0, "requeue", "letters/jobs", id);
-        await RunAsync(3, "requeue", "letters/jobs", id);
+        Assert.Matches($"\n{id} +2 +\"b\"", await DeadLettersAsync(0, "list", "letters/jobs"));
+        await DeadLettersAsync(2, "requeue", "letters/jobs");
+        await DeadLettersAsync(0, "requeue", "letters/jobs", id);
+        await DeadLettersAsync(3, "requeue", "letters/jobs", id);
         Assert.Equal(("b", 0), (await jobs.DequeueAsync(), await jobs.CountAsync()));
-        await RunAsync(0, "requeue", "letters/jobs", "--all");
+        await DeadLettersAsync(0, "requeue", "letters/jobs", "--all");
         Assert.Equal(2, await jobs.CountAsync());
         Assert.Empty(await jobs.ReadDeadLettersAsync().ToListAsync());
-        Assert.DoesNotContain("does not exist", await RunAsync(0, "list", "letters/jobs"), StringComparison.Ordinal);
-        Assert.Contains("does not exist", await RunAsync(0, "list", "letters/job"), StringComparison.Ordinal);
-
-        async Task<string> RunAsync(int exitCode, params string[] words)
-        {
-            using var command = KvorumProcess.Start(
-                KvorumProcess.Binary, ["dead-letters", .. words, "--endpoints", nodes.Cluster.Nodes[0].ClientUrl],
-                new Dictionary<string, string>());
-            Assert.Equal(exitCode, await command.WaitForExitAsync(Wait.Usual));
-            return command.Output + command.Errors;
-        }
+        Assert.DoesNotContain(
+            "does not exist", await DeadLettersAsync(0, "list", "letters/jobs"), StringComparison.Ordinal);
+        Assert.Contains("does not exist", await DeadLettersAsync(0, "list", "letters/job"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -167,5 +174,14 @@ public sealed class LockListingTests(ClusterFixture nodes)
     {
         var response = await _client.SendAsync(RestRequest.Get($"/v1/{what}?prefix={prefix}"), default);
         return JsonNode.Parse(response.Body)?["items"]?.AsArray().OfType<JsonNode>() ?? [];
+    }
+
+    private async Task<string> DeadLettersAsync(int exitCode, params string[] words)
+    {
+        using var command = KvorumProcess.Start(
+            KvorumProcess.Binary, ["dead-letters", .. words, "--endpoints", nodes.Cluster.Nodes[0].ClientUrl],
+            new Dictionary<string, string>());
+        Assert.Equal(exitCode, await command.WaitForExitAsync(Wait.Usual));
+        return command.Output + command.Errors;
     }
 }
