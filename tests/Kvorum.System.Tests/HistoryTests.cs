@@ -10,6 +10,9 @@ public sealed class HistoryTests
 {
     private const long MiB = 1 << 20;
 
+    /// <summary>The first snapshot alone is then large enough to be replaced, however long it takes to write.</summary>
+    private const string SnapshotLog = "520MiB";
+
     /// <summary>The node estimates its need every 20 s, and then collects garbage for about as long.</summary>
     private static readonly TimeSpan ReturnTimeMax = TimeSpan.FromMinutes(2) + Wait.Usual;
 
@@ -32,7 +35,7 @@ public sealed class HistoryTests
             Assert.Equal(1_000_000, (await node.GetAsync("k9"))?.Length);
             Assert.Equal(term, (await StatusAsync(node))[0].GetProperty("term").GetInt64());
         },
-        "--trailing-entries", "10", "--wal-segment-bytes", "8MiB");
+        "--trailing-entries", "10", "--wal-segment-bytes", "8MiB", "--snapshot-log-bytes", SnapshotLog);
 
     [Theory]
     [InlineData("memory")]
