@@ -80,7 +80,8 @@ if (!File.Exists("Kvorum.slnx") || (isQuick && isLong) || asked.Except(steps.Sel
 
 if (!OperatingSystem.IsLinux())
 {
-    Console.Error.WriteLine("This needs Linux. Elsewhere, run 'dotnet format whitespace' and 'dotnet test'.");
+    Console.Error.WriteLine("This needs Linux. Elsewhere, run 'dotnet build -p:RunAnalyzers=true', "
+        + "'dotnet test --no-build' and 'dotnet format whitespace'.");
     return 2;
 }
 
