@@ -27,7 +27,7 @@ internal sealed class JsonSettings() : JsonStreamConfigurationProvider(new JsonS
         }
         catch (FormatException)
         {
-            problem = "its root is not an object, or it has a name twice";
+            problem = "its root is not an object, or it has a name twice, ignoring case";
         }
         catch (Exception e) when (e is InvalidOperationException or ArgumentException)
         {

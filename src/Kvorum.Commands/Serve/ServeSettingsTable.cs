@@ -180,7 +180,7 @@ internal static class ServeSettingsTable
         new("auto-compaction-retention", "TIME|COUNT", "History to keep: hours, 1h30m or revisions; 0: all.",
             "what fits; 0 as etcd",
             (settings, text) => settings with { AutoCompactionRetention = text }),
-        OfServer("history-bytes", "BYTES", "History beyond which the oldest is dropped; 0: no limit.", "0",
+        OfServer("history-bytes", "BYTES", "Limit on history, at least 4MiB; 0: no limit.", "0",
             (options, text) => options with { HistoryBytesMax = Amount.HistoryLimit(text) }),
         OfServer("local-nodes", "COUNT", "Nodes that share this machine's memory for history.", "1",
             (options, text) => options with { LocalNodes = (int)Amount.Count(text, 1, 1_000) }),

@@ -43,7 +43,7 @@ internal static class UpCommand
         engine.AcceptOnlyFromAmong(StorageEngine.Memory, EngineChoice.RocksDbName);
         var history = new Option<string>("--history-bytes")
         {
-            Description = "History beyond which the oldest is dropped, in this run. [default: 0, no limit]",
+            Description = "Limit on history for this run; at least 4MiB. [default: 0, no limit]",
             HelpName = "BYTES",
         };
         var verbose = new Option<bool>("--verbose")

@@ -61,8 +61,8 @@ internal static partial class Log
     public static partial void LastAddressesKept(this ILogger logger, string name, double minutes);
 
     [LoggerMessage(4723, LogLevel.Warning,
-        "No instance of {Query} with that scheme is known under {Prefix}, so the name is left to DNS.")]
-    public static partial void NoInstance(this ILogger logger, string query, string prefix);
+        "No instance under {Prefix} matches {Query} yet, so the name is left to DNS.")]
+    public static partial void NoInstance(this ILogger logger, string prefix, string query);
 
     [LoggerMessage(4724, LogLevel.Information,
         "The service {Name} has endpoints in the configuration or another provider, so its entries are not used.")]

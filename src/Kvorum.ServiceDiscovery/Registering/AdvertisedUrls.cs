@@ -35,7 +35,7 @@ internal static class AdvertisedUrls
                 .FirstOrDefault(url => url is not null)
                 ?? throw Failure(
                     "an address that callers can dial, not a wildcard", "Name the host, with port 0 for the listener's",
-                    $"$\"{scheme}://{{Dns.GetHostName()}}:0\"");
+                    $"$\"{scheme}://{{System.Net.Dns.GetHostName()}}:0\"");
         }
 
         InvalidOperationException Failure(string expected, string remedy, string url) => new(

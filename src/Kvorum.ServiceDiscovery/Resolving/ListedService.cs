@@ -74,7 +74,7 @@ internal sealed class ListedService(Registry registry, string listedName, string
     {
         if (Interlocked.Exchange(ref _hasReportedEmpty, 1) == 0)
         {
-            registry.Logger.NoInstance(Log.Quote(query), Log.Quote(keyPrefix));
+            registry.Logger.NoInstance(Log.Quote(keyPrefix), Log.Quote(query));
         }
     }
 
