@@ -94,7 +94,7 @@ public sealed class AddressTests(SharedNode node)
 
     [Theory]
     [Trait("Campaign", "sample")]
-    [InlineData("Urls=http://*:8080", "options.Urls.Add($\"http://{Dns.GetHostName()}:0\")")]
+    [InlineData("Urls=http://*:8080", "options.Urls.Add($\"http://{System.Net.Dns.GetHostName()}:0\")")]
     [InlineData("Urls=http://0.0.0.0:8080", "not a wildcard; the server listens on http://0.0.0.0:8080")]
     [InlineData("Urls=http://*:8080 Entry:Urls:0=http://10.9.0.1:0", "Registered services/orders/10.9.0.1:8080")]
     [InlineData("Urls=http://localhost:8080", "services/orders/localhost:8080 has a loopback address")]

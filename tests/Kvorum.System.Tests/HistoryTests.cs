@@ -10,7 +10,10 @@ public sealed class HistoryTests
 {
     private const long MiB = 1 << 20;
 
-    /// <summary>The first snapshot alone is then large enough to be replaced, however long it takes to write.</summary>
+    /// <summary>
+    /// The first snapshot alone is then large enough to be replaced. It is still being written during the compaction,
+    /// so the rows can only be dropped later.
+    /// </summary>
     private const string SnapshotLog = "520MiB";
 
     /// <summary>The node estimates its need every 20 s, and then collects garbage for about as long.</summary>

@@ -13,6 +13,18 @@ internal sealed class StateFiles(NodeRecovery recovery, ReplicaLog log, Replica 
     /// <summary>The size of the sessions, which a snapshot holds besides the data.</summary>
     public long SessionBytes => recovery.Machine.SessionBytes;
 
+    /// <summary>
+    /// Lets the memory engine drop the compacted rows that a snapshot or a long read was still using. The engine is not
+    /// notified when they end, so an idle node would keep those rows until its next write.
+    /// </summary>
+    public void ResumeCompaction()
+    {
+        if (!BelongToEngine)
+        {
+            applier.Wake();
+        }
+    }
+
     /// <summary>Starts to rewrite the engine's files, or else to take a snapshot.</summary>
     public void Shrink()
     {

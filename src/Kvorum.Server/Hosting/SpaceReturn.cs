@@ -69,9 +69,11 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1), context.Time);
         while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
         {
+            var files = context.Gate.LocalNode?.Files;
+            files?.ResumeCompaction();
             var status = context.Status;
             _peakBytes = Math.Max(_peakBytes, status.DataBytes);
-            if (_demand.Add(status.DataBytes) is not { } needed || context.Gate.LocalNode?.Files is not { } files)
+            if (_demand.Add(status.DataBytes) is not { } needed || files is null)
             {
                 continue;
             }
