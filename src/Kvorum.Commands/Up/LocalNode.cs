@@ -148,7 +148,8 @@ internal sealed class LocalNode : IDisposable
         }
 
         var node = At(settings.DataDir, name, cluster.Port + (10 * (number - 1)), access.Scheme);
-        node.LocalNodes = planned[0].LocalNodes + Math.Max(1, number - planned.Count);
+        var added = planned.Exists(other => other.Name == name) ? 0 : Math.Max(1, number - planned.Count);
+        node.LocalNodes = Math.Max(1, planned[0].LocalNodes + added);
         node.Command = JoinCommand(
             name, Path.GetFullPath(node.DataDir), node.ClientUrl.Port, node.LocalNodes, UrlText(member), access,
             settings);
