@@ -8,6 +8,8 @@ namespace Kvorum.SystemTests.Comparison;
 /// <param name="Row">The first cell of its row in the upgrade guide.</param>
 internal sealed record AcceptedDifference(string Row, string Reason, Func<Difference, bool> Matches)
 {
+    private const string NoLeader = "etcdserver: no leader";
+
     /// <summary>Besides Range, the calls that need a leader and that etcd's Go client repeats.</summary>
     private static readonly string[] RepeatedByGo =
     [
@@ -45,20 +47,19 @@ internal sealed record AcceptedDifference(string Row, string Reason, Func<Differ
                 && d.Trial is { IsGo: true, Client: not ClientKind.GoRequiringLeader }
                 && (d.Trial.Route is Route.OneEndpoint || d.Scene.IsOutage)
                 && d.Scene.State.Name is not ("healthy" or "lone survivor" or "cut off")
-                && d.Old.Error is "etcdserver: no leader"
-                && (d.New.Class is OutcomeClass.Right or OutcomeClass.NoEffect || d.New.Error is Outcome.NoEnd
-                    || d.New.Error.Contains("deadline", StringComparison.OrdinalIgnoreCase))),
+                && d.Old.Error is NoLeader && IsRetried(d.New)),
         new(
             "read locally over gRPC from a node in `restore-waits` or `foreign-directory`",
             "The old result was wrong. It came from a history that is not the cluster's.",
-            d => IsRefusedSince07(d) && d.Trial.Route is not Route.ThreeEndpoints
-                && (d.Part is Report.IdleWatch or Report.BusyWatch
-                    || d is { Part: Report.Call, Trial.Call: "LocalRange" or "PastWatch" or "Watch" })),
+            d => IsRefusedSince07(d) && d.Old.Error is not NoLeader
+                && d.Trial is { Route: Route.OneEndpoint } or { Client: ClientKind.Python }
+                && (IsWatch(d) || d is { Part: Report.Call, Trial.Call: "LocalRange" })),
         new(
             "match `no leader` after a Go client's write",
             "0.6 and 0.7 conflict. Since 0.7, the same refusal lets a client with other members succeed.",
             d => IsRefusedSince07(d) && d.Trial is { IsGo: true, Route: Route.OneEndpoint }
-                && d.Old.Error is "etcdserver: no leader"),
+                && d.Old.Error is NoLeader && IsRetried(d.New)
+                && (IsWatch(d) || (d.Part is Report.Call && d.Trial.Call is not ("Range" or "LocalRange")))),
     ];
 
     /// <summary>A wrong result is never accepted.</summary>
@@ -66,6 +67,15 @@ internal sealed record AcceptedDifference(string Row, string Reason, Func<Differ
         difference.New.Class is OutcomeClass.Wrong ? null : Array.Find(All, one => one.Matches(difference));
 
     public static bool Covers(Difference difference) => Find(difference) is not null;
+
+    private static bool IsWatch(Difference d) =>
+        d is { Part: Report.IdleWatch or Report.BusyWatch }
+            or { Part: Report.Call, Trial.Call: "Watch" or "PastWatch" };
+
+    /// <summary>Whether a call has ended as one does that the client retries.</summary>
+    private static bool IsRetried(Outcome outcome) =>
+        outcome is { Class: OutcomeClass.Right or OutcomeClass.NoEffect } or { Error: Outcome.NoEnd }
+        || outcome.Error.Contains("deadline", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Whether the bad member has another history than the majority, which the release served.</summary>
     private static bool IsRefusedSince07(Difference d) =>

@@ -32,12 +32,13 @@ public sealed class OutcomeTests
             from client in Enum.GetValues<ClientKind>()
             from call in calls
             from deadline in (int[])[0, 2]
+            from error in (string[])["", "etcdserver: no leader"]
             from old in Enum.GetValues<OutcomeClass>()
             from now in Enum.GetValues<OutcomeClass>()
             where old is not OutcomeClass.Wrong && now >= old
             select new Difference(
                 release, scene, subject, new(client, Route.OneEndpoint, call, deadline), Report.Call,
-                new(old, TimeSpan.FromSeconds(1.9), true, "etcdserver: no leader"),
+                new(old, TimeSpan.FromSeconds(1.9), true, error),
                 new(now, TimeSpan.FromSeconds(20), true, Outcome.NoEnd))).Where(AcceptedDifference.Covers).ToList();
 
         Assert.Equal(AcceptedDifference.All.Length, differences.Select(AcceptedDifference.Find).Distinct().Count());
