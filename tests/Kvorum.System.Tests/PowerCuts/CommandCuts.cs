@@ -1,6 +1,8 @@
 using System.Text;
 using Kvorum.Client;
+using Kvorum.Commands.Archive;
 using Kvorum.Server;
+using Kvorum.SystemTests.Archive;
 using static Kvorum.SystemTests.PowerCuts.Rack;
 
 namespace Kvorum.SystemTests.PowerCuts;
@@ -12,7 +14,7 @@ internal static class CommandCuts
     public static async Task<string> SafeBackupAsync(Rack rack, bool isArchive = false)
     {
         var backup = rack.Safe("backup");
-        await rack.FillAsync(1, isArchive ? [$"--archive={backup}"] : []);
+        await (isArchive ? FillArchiveAsync(rack, backup) : rack.FillAsync(1));
         await RunAsync(isArchive ? Program("backup", "full", backup) : Save(rack, backup));
         await rack.InstallAsync(1);
         return backup;
@@ -93,7 +95,7 @@ internal static class CommandCuts
     public static async Task RequestFullBackupAsync(Rack rack)
     {
         var folder = await rack.OnNewDiskAsync("archive");
-        await rack.FillAsync(1, $"--archive={folder}");
+        await FillArchiveAsync(rack, folder);
         var request = Program("backup", "full", folder);
         if (!await rack.CutCommandAsync(request))
         {
@@ -168,6 +170,15 @@ internal static class CommandCuts
 
         Assert.Empty(Directory.GetFiles(Path.GetDirectoryName(plan) ?? plan, "plan*"));
         await rack.VerifyAsync();
+    }
+
+    /// <summary>A node creates its archive in the background, which can take longer than the writes.</summary>
+    private static async Task FillArchiveAsync(Rack rack, string folder)
+    {
+        await rack.FillAsync(1, $"--archive={folder}");
+        await Wait.UntilAsync("the archive's folder", Wait.Usual, () => Directory.Exists(folder));
+        using var archive = ArchiveSource.Open(folder, keyPath: null, timeline: null);
+        await archive.ReachesAsync(1);
     }
 
     private static string[] Save(Rack rack, string file) =>
