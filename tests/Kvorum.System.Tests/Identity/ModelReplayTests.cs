@@ -59,9 +59,18 @@ public sealed class ModelReplayTests(ITestOutputHelper output)
     {
         Act.Start or Act.Stop or Act.PowerCut => [step],
         Act.Write when world.Serves(step.Machine) => [step],
+        Act.RollBack when !IsRollBackPredictable(world, step.Machine) => [],
         _ when step.IsAccident || step.Act is Act.Join or Act.DropForceFlag => [(Act.Stop, step.Machine), step],
         _ => [],
     };
+
+    /// <summary>
+    /// A real peer also detects an old disk by its term, which the model lacks. That decides whether the node may vote,
+    /// unless no peer runs, or the other two serve and repair it anyway.
+    /// </summary>
+    private static bool IsRollBackPredictable(World world, int machine) =>
+        !world.Running.Any(other => other != machine)
+        || World.All.All(other => other == machine || world.Serves(other));
 
     /// <summary>A join that finds no cluster takes a minute, and an old build cannot join a newer cluster.</summary>
     private static bool IsPredictable(World[] ends) => ends.All(end => end.Violation is null
