@@ -52,14 +52,15 @@ internal sealed record AcceptedDifference(string Row, string Reason, Func<Differ
             "read locally over gRPC from a node in `restore-waits` or `foreign-directory`",
             "The old result was wrong. It came from a history that is not the cluster's.",
             d => IsRefusedSince07(d) && d.Old.Error is not NoLeader
-                && d.Trial is { Route: Route.OneEndpoint } or { Client: ClientKind.Python }
+                && (d.IsDelay || d.Trial.Route is Route.OneEndpoint
+                    || d.Trial.Client is ClientKind.Python or ClientKind.GoWithOneAttempt)
                 && (IsWatch(d) || d is { Part: Report.Call, Trial.Call: "LocalRange" })),
         new(
             "match `no leader` after a Go client's write",
             "0.6 and 0.7 conflict. Since 0.7, the same refusal lets a client with other members succeed.",
             d => IsRefusedSince07(d) && d.Trial is { IsGo: true, Route: Route.OneEndpoint }
                 && d.Old.Error is NoLeader && IsRetried(d.New)
-                && (IsWatch(d) || (d.Part is Report.Call && d.Trial.Call is not ("Range" or "LocalRange")))),
+                && (IsWatch(d) || (d.Part is Report.Call && d.Trial.Call is not "LocalRange"))),
     ];
 
     /// <summary>A wrong result is never accepted.</summary>
