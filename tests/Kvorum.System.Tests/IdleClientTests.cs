@@ -106,7 +106,7 @@ public sealed class IdleClientTests
             clients.ToList().ForEach(client => client.Dispose());
         }
 
-        Assert.DoesNotContain("OutOfMemory", node.Log, StringComparison.Ordinal);
+        Assert.False(node.Log.Contains("OutOfMemory", StringComparison.Ordinal), node.Log);
         await admin.PutAsync("last", "written", cancel: Cancel);
         Assert.NotEmpty(clients);
         Assert.Contains("(resource 'connections')", node.Log, StringComparison.Ordinal);

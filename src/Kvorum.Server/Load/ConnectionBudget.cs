@@ -131,7 +131,16 @@ internal sealed class ConnectionBudget
     /// Whether enough file descriptors are free to keep a socket that was just accepted. The connection pool normally
     /// reaches its limit first, so this rejects only in a burst.
     /// </summary>
-    public bool AdmitsClient(SafeHandle socket) => Admits(socket, isPeer: false);
+    /// <remarks>
+    /// Waits while another thread is freeing memory. A forced collection first waits for a running background
+    /// collection, and a burst of connections could fill the heap in that time.
+    /// </remarks>
+    public bool AdmitsClient(SafeHandle socket)
+    {
+        _measuring.Enter();
+        _measuring.Exit();
+        return Admits(socket, isPeer: false);
+    }
 
     public bool AdmitsPeer(SafeHandle socket) => Admits(socket, isPeer: true);
 

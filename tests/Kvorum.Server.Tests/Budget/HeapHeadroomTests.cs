@@ -1,6 +1,7 @@
 using Kvorum.Server.Tests.Hosting;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Server.Tests.Budget;
 
@@ -76,6 +77,37 @@ public sealed class HeapHeadroomTests
 
         await stop.CancelAsync();
         await running;
+    }
+
+    [Fact]
+    public async Task No_client_is_accepted_while_another_thread_frees_memory()
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
+        await using var cluster = new TestCluster(1);
+        await cluster.StartAllAsync();
+        await cluster.SettledAsync();
+        var memory = new TestBudget(hasAuth: false).Budget;
+        memory.Overdraw(MemoryUse.Connections, memory.ReserveBytes + 1); // Activates the ReadGate.
+        using var socket = new SafeFileHandle(); // It is not used without a limit on open files.
+        ConnectionBudget? budget = null;
+        var (isAdmitted, hasWaited) = (false, false);
+        var accept = new Thread(() => Volatile.Write(ref isAdmitted, budget!.AdmitsClient(socket)));
+        _size = 182;
+        budget = new(memory, new(() => null, _ => false, 0), new HeapHeadroom(192 << 20, () => _size << 20, _ =>
+        {
+            accept.Start();
+            SpinWait.SpinUntil(
+                () => !accept.IsAlive || accept.ThreadState.HasFlag(ThreadState.WaitSleepJoin), Wait.Usual);
+            hasWaited = !Volatile.Read(ref isAdmitted);
+            _size = 100;
+            stop.Cancel();
+        }));
+
+        await budget.RunAsync(() => cluster.Servers[0].Node, stop.Token);
+
+        Assert.True(accept.Join(Wait.Usual));
+        Assert.True(hasWaited);
+        Assert.True(isAdmitted);
     }
 
     private HeapHeadroom Create(long heap, long afterYoung, long live) => new(heap << 20, () => _size << 20, age =>
