@@ -36,6 +36,9 @@ public sealed class LostQuorumTests
         var token = await cluster.LogInAsync("alice");
         await cluster.StartNodeAsync(2);
         await cluster.Nodes.GetUntilAsync(2, "/readyz", 200);
+
+        // A node is ready a moment before it has joined, and until then it resumes a watch with any unknown token.
+        await LabCluster.WaitAsync("n2 to join", () => cluster.Nodes.Servers[^1].Node.Status.HasJoined);
         using var other = new EtcdClient(cluster.Nodes.Url(2, "/"));
         using var local = await other.WatchAsync(("token", token), ("client-api-version", "3.5"));
         using var bad = await other.WatchAsync(("token", "unknown"), ("client-api-version", "3.5"));
