@@ -103,6 +103,7 @@ public sealed class HeapHeadroomTests
             stop.Cancel();
         }));
 
+        stop.CancelAfter(2 * Wait.Usual);
         await budget.RunAsync(() => cluster.Servers[0].Node, stop.Token);
 
         Assert.True(accept.Join(Wait.Usual));
