@@ -75,6 +75,17 @@ public sealed class ArchiveKillTests : IDisposable
         }
     }
 
+    /// <summary>Writes once the node has caught up, and waits until the archive's log has that write.</summary>
+    private static async Task ArchiveAWriteAsync(ClusterNode node, ArchiveSource archive)
+    {
+        await Wait.UntilAsync($"{node.Name} to be ready", Wait.Usual, async () =>
+            (await node.SendAsync(HttpMethod.Get, "/readyz")).Status == 200);
+        using var client = new KvorumClient(node.ClientUrl);
+        var revision = await client.PutAsync("mark", "");
+        await Wait.UntilAsync($"the log of revision {revision}", Wait.Usual, () =>
+            archive.Survey(default)[0].Timeline.Tip(default)?.File.Revision >= revision);
+    }
+
     /// <summary>The nodes' statuses give the state hashes, and HashKV those of the keys and their history.</summary>
     private Task KillLeadersAsync(int kills) => Cluster.RunAsync(
         3,
@@ -97,17 +108,18 @@ public sealed class ArchiveKillTests : IDisposable
                     leader.Kill();
                     await load.MoreAsync(10);
                     leader.Start();
+
+                    // The node may catch up from a snapshot. If it led before the archive had passed that snapshot, it
+                    // would lack the log between them, and record a gap.
+                    await ArchiveAWriteAsync(leader, archive);
                 }
             }
 
             await load.StopAsync();
             await cluster.ConvergeAsync();
-            using var client = new KvorumClient((await cluster.LeaderAsync()).ClientUrl);
-            var final = await client.PutAsync("final", "");
 
             // A full backup is a period of its own until the log has reached it.
-            await Wait.UntilAsync("the log of the final write", Wait.Usual, () =>
-                archive.Survey(default)[0].Timeline.Tip(default)?.File.Revision >= final);
+            await ArchiveAWriteAsync(await cluster.LeaderAsync(), archive);
             Assert.Single(Assert.Single(archive.Survey(default)).Periods);
             var compared = 0;
             foreach (var (index, (revision, hash)) in states.Where(one => one.Value.Revision > 1).Shuffle())
