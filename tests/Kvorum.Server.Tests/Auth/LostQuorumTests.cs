@@ -37,7 +37,7 @@ public sealed class LostQuorumTests
         await cluster.StartNodeAsync(2);
         await cluster.Nodes.GetUntilAsync(2, "/readyz", 200);
 
-        // A node is ready a moment before it has joined, and until then it resumes a watch with any unknown token.
+        // A node is ready a moment before it has joined. Until then, any unknown token makes Go log in and retry.
         await LabCluster.WaitAsync("n2 to join", () => cluster.Nodes.Servers[^1].Node.Status.HasJoined);
         using var other = new EtcdClient(cluster.Nodes.Url(2, "/"));
         using var local = await other.WatchAsync(("token", token), ("client-api-version", "3.5"));
