@@ -22,26 +22,18 @@ public sealed class FullMemoryTests : IDisposable
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
-    /// <summary>
-    /// The state is live data, or else history that gives way. KVORUM_LONG=1 asks for all. The last column says whether
-    /// the runtime has background collections, as it does by default.
-    /// </summary>
+    /// <summary>The state is live data, or else history that gives way. KVORUM_LONG=1 asks for all.</summary>
     public static IEnumerable<ITheoryDataRow> Cases => Campaign.IsLong
-        ? new MatrixTheoryData<int, string, bool, bool>(
-            [256, 1024], ["memory", "rocksdb"], [true, false], [true, false])
-        : new TheoryData<int, string, bool, bool>
-        {
-            { 256, "memory", true, true }, { 256, "memory", false, true }, { 256, "memory", false, false },
-        };
+        ? new MatrixTheoryData<int, string, bool>([256, 1024], ["memory", "rocksdb"], [true, false])
+        : new TheoryData<int, string, bool> { { 256, "memory", true }, { 256, "memory", false } };
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public async Task A_node_survives_with_every_row_full(
-        int containerMiB, string engine, bool isLive, bool isConcurrent)
+    public async Task A_node_survives_with_every_row_full(int containerMiB, string engine, bool isLive)
     {
         Assert.SkipWhen(engine == "rocksdb" && RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
         var heapBytes = (long)containerMiB * MiB * 3 / 4;
-        using var cluster = Start(heapBytes, engine, isConcurrent);
+        using var cluster = Start(heapBytes, engine);
         try
         {
             var node = await cluster.LeaderAsync();
@@ -67,13 +59,8 @@ public sealed class FullMemoryTests : IDisposable
             });
             await cluster.ConvergeAsync(Wait.Usual * (containerMiB / 256)); // The follower may need all data again.
             Assert.DoesNotContain("OutOfMemory", cluster.Logs(), StringComparison.Ordinal);
+            Assert.InRange(peakMiB, 1, containerMiB + jitMiB);
             TestContext.Current.TestOutputHelper?.WriteLine($"{_clients.Count} clients, at most {peakMiB} MiB");
-
-            // A known issue: over 1,000 TLS clients can exceed a small container during a background collection.
-            if (!isConcurrent || containerMiB > 256 || (isLive && engine == "memory"))
-            {
-                Assert.InRange(peakMiB, 1, containerMiB + jitMiB);
-            }
         }
         catch (Exception e)
         {
@@ -125,7 +112,7 @@ public sealed class FullMemoryTests : IDisposable
         MetricAsync(node, $"kvorum_load_refusals_total{{resource=\"{resource}\"}}");
 
     /// <summary>Each node serves TLS beside plain HTTP, on one port.</summary>
-    private Cluster Start(long heapBytes, string engine, bool isConcurrent)
+    private Cluster Start(long heapBytes, string engine)
     {
         var files = _authority.Issue("node");
         var cluster = new Cluster(3, dataDirOf: null,
@@ -142,7 +129,6 @@ public sealed class FullMemoryTests : IDisposable
             {
                 ["DOTNET_GCHeapHardLimit"] = $"0x{heapBytes:x}",
                 ["DOTNET_GCTotalPhysicalMemory"] = $"0x{heapBytes / 3 * 4:x}",
-                ["DOTNET_gcConcurrent"] = isConcurrent ? "1" : "0",
             };
             node.Start();
         }
