@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Kvorum.Server.OnePort;
 using Microsoft.AspNetCore.Connections.Features;
 
 namespace Kvorum.Server.Grpc;
@@ -84,6 +85,7 @@ internal sealed class ReferredConnections(TimeSpan recent, TimeProvider time)
             }
         }
 
+        connection.Context.Features.Get<ClientConnection>()?.Linger();
         connection.Context.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
         return true;
     }

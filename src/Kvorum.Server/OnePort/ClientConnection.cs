@@ -17,6 +17,7 @@ internal sealed class ClientConnection : ConnectionContext
 {
     private readonly ConnectionContext _inner;
     private readonly Socket _socket;
+    private volatile bool _lingers;
 
     private ClientConnection(ConnectionContext inner, CancellationToken closed)
     {
@@ -53,6 +54,10 @@ internal sealed class ClientConnection : ConnectionContext
         inner.Features.Set(connection);
         connection.EnableKeepAlive();
         await next(connection).ConfigureAwait(false);
+        if (connection._lingers)
+        {
+            await connection.WaitForClientCloseAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     };
 
     /// <summary>
@@ -65,6 +70,12 @@ internal sealed class ClientConnection : ConnectionContext
         || HttpMethods.IsHead(http.Request.Method)
             ? next(http)
             : RunUntilClosedAsync(http, next);
+
+    /// <summary>
+    /// Keeps the socket open after the last call, until the client closes it. A closed socket would answer the client's
+    /// next ping or window update with a reset, which discards the part of a response that is still on its way.
+    /// </summary>
+    public void Linger() => _lingers = true;
 
     public override void Abort(ConnectionAbortedException abortReason)
     {
@@ -90,6 +101,16 @@ internal sealed class ClientConnection : ConnectionContext
         using var end = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, closed);
         http.RequestAborted = end.Token;
         await next(http).ConfigureAwait(false);
+    }
+
+    private async Task WaitForClientCloseAsync()
+    {
+        using var timeout = new CancellationTokenSource(ConnectionLimits.Linger);
+        var ignored = new byte[1024];
+        while (await _socket.ReceiveAsync(ignored, timeout.Token).ConfigureAwait(false) > 0)
+        {
+            // No call is open, so the client's frames need no answer.
+        }
     }
 
     private void EnableKeepAlive() => SocketTuning.EnableKeepAlive(

@@ -28,4 +28,7 @@ internal static class ConnectionLimits
 
     /// <summary>How long a response may take after the client has shut down its sending side.</summary>
     public static readonly TimeSpan HalfCloseGrace = TimeSpan.FromSeconds(5);
+
+    /// <summary>How long a client has to receive its last response, after a detached node's GOAWAY.</summary>
+    public static readonly TimeSpan Linger = TimeSpan.FromSeconds(30);
 }
