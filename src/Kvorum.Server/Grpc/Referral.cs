@@ -136,7 +136,11 @@ internal sealed class Referral(ServerContext context)
     {
         // A call that requires a leader does not mean to outlast the cluster's start.
         var isRepeatable = method.Name is "Range" || (IsRepeatable(method) && !call.RequiresLeader);
-        var wait = !call.IsGoClient || method.IsStreaming || Gate.IsSuspended ? ShortWait
+
+        // Kvorum's client pauses between its attempts, and a counted watch needs many of them.
+        var isPaced = call.IsKvorumClient && method.Name is "Watch" && Gate.Status.HasHadLeader && !Gate.IsSuspended;
+        var wait = isPaced ? TimeSpan.Zero
+            : !call.IsGoClient || method.IsStreaming || Gate.IsSuspended ? ShortWait
             : Gate.Status.HasHadLeader ? JoinWaitOf(call)
             : WaitOf(call.ClientTimeout, isRepeatable, context.Options);
         return WaitOrReferAsync(call, wait, () => Gate.Detachment is not Detachment.None);

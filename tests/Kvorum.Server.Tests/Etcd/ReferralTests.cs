@@ -4,6 +4,9 @@ using Kvorum.Server.Etcd;
 using Kvorum.Server.Grpc;
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Hosting;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Time.Testing;
 using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Tests.Etcd;
@@ -69,6 +72,34 @@ public sealed class ReferralTests
         time.Advance(context.Gate.DetachedAfter);
 
         Assert.Equal(Detachment.NoLeaderSinceStart, context.Gate.Detachment);
+    }
+
+    [Theory]
+    [InlineData(KvorumMetadata.Hints, true, false)]
+    [InlineData(KvorumMetadata.Hints, false, true)]
+    [InlineData(ClientVersions.Header, true, true)]
+    public async Task Only_a_counted_watch_of_a_Kvorum_client_is_refused_without_a_wait(
+        string header, bool hasHadLeader, bool waits)
+    {
+        var time = new FakeTimeProvider();
+        var status = FakeKvorum.Leading with { Leader = 2, HasJoined = false, HasHadLeader = hasHadLeader };
+        using var context = FakeKvorum.Context(new FakeKvorum { Status = status }, time: time);
+        time.Advance(context.Gate.DetachedAfter);
+        var http = new DefaultHttpContext { Request = { Headers = { [header] = "3.5" } } };
+        var owner = context.Gate.Budget.Tenants.Anonymous;
+        http.Features.Set(new OpenConnection(new DefaultConnectionContext(), null!, bytes: 0, owner, null!));
+        var watch = GrpcMethod.Stream<V3.WatchRequest, V3.WatchResponse>(
+            "etcdserverpb.Watch", "Watch", V3.WatchRequest.Parser, (_, _, _) => Task.CompletedTask);
+        using var call = new GrpcCall(http, null, isJson: false, null, context);
+        var referral = new Referral(context);
+        var closing = referral.CloseIfDueAsync(call); // Its GOAWAY has a wait of its own.
+
+        var check = referral.CheckAsync(watch, call);
+
+        Assert.Equal(waits, !check.IsCompleted);
+        time.Advance(TimeSpan.FromSeconds(1));
+        await closing;
+        await Assert.ThrowsAsync<ReferredException>(() => check.WaitAsync(Wait.Usual, GrpcClient.Cancel));
     }
 
     [Fact]
@@ -143,7 +174,7 @@ public sealed class ReferralTests
     {
         using var context = FakeKvorum.Context(new FakeKvorum());
         var method = new RangeMethod(new EtcdNode(context), "etcdserverpb.KV", isStream: false);
-        using var call = new GrpcCall(new Microsoft.AspNetCore.Http.DefaultHttpContext(), null, isJson, null, context)
+        using var call = new GrpcCall(new DefaultHttpContext(), null, isJson, null, context)
         {
             Referral = isJson ? null : (new Referral(context), method),
         };
