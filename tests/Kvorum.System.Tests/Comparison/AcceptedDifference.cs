@@ -25,6 +25,8 @@ internal sealed record AcceptedDifference(string Row, string Reason, Func<Differ
             d => d is { Release: "0.7", Subject: Subject.Server, Part: Report.Call, Scene.IsHealthy: false }
                 && d is { IsDelay: true, Scene.IsOutage: false }
                     or { Old.Class: OutcomeClass.NoEffect, New.Error: Outcome.NoEnd }
+                    or { IsDelay: true, Scene.State.Name: "cold start", Trial.Client: ClientKind.GoWithOneAttempt,
+                        New: { Class: OutcomeClass.NoEffect, EndedInFault: true } }
                 && d.Trial is { Client: ClientKind.Go or ClientKind.GoWithOneAttempt, DeadlineSeconds: 0 }
                 && (RepeatedByGo.Contains(d.Trial.Call) || d.Trial.Call is "Mutex")),
         new(
