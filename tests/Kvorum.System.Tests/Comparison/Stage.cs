@@ -5,7 +5,7 @@ using Kvorum.SystemTests.Procedures;
 
 namespace Kvorum.SystemTests.Comparison;
 
-/// <summary>A scene's cluster on one version of the server. It is used again if the scene's fault can end.</summary>
+/// <summary>A scene's cluster on one version of the server. Some scenes use it for several rounds.</summary>
 internal sealed class Stage(Scene scene, Build server) : IAsyncDisposable
 {
     private Trio? _trio;
@@ -34,7 +34,9 @@ internal sealed class Stage(Scene scene, Build server) : IAsyncDisposable
 
     private async Task<Trio> HealthyTrioAsync()
     {
-        if (_trio is not null && scene.State.End is not null)
+        // In an outage, a call may enter the log of only one side. A refused AuthEnable there would make every later
+        // cold start of that side wait for a leader before it authorizes anything.
+        if (_trio is not null && scene is { State.End: not null, IsOutage: false })
         {
             await _trio.SettleAsync();
             return _trio;
