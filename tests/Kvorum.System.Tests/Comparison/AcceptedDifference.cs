@@ -26,7 +26,7 @@ internal sealed record AcceptedDifference(string Row, string Reason, Func<Differ
                 && d is { IsDelay: true, Scene.IsOutage: false }
                     or { Old.Class: OutcomeClass.NoEffect, New.Error: Outcome.NoEnd }
                     or { IsDelay: true, Scene.State.Name: "cold start", Trial.Client: ClientKind.GoWithOneAttempt,
-                        New: { Class: OutcomeClass.NoEffect, EndedInFault: true } }
+                        New: { Class: OutcomeClass.NoEffect, Time.TotalSeconds: < 7 } }
                 && d.Trial is { Client: ClientKind.Go or ClientKind.GoWithOneAttempt, DeadlineSeconds: 0 }
                 && (RepeatedByGo.Contains(d.Trial.Call) || d.Trial.Call is "Mutex")),
         new(

@@ -48,19 +48,19 @@ public sealed class OutcomeTests
     }
 
     [Theory]
-    [InlineData("cold start", "GoWithOneAttempt", "LeaseGrant", true, true)]
-    [InlineData("cold start", "GoWithOneAttempt", "LeaseGrant", false, false)]
-    [InlineData("cold start", "GoWithOneAttempt", "Put", true, false)]
-    [InlineData("cold start", "Go", "LeaseGrant", true, false)]
-    [InlineData("lone survivor", "GoWithOneAttempt", "LeaseGrant", true, false)]
+    [InlineData("cold start", "GoWithOneAttempt", "LeaseGrant", 5, true)]
+    [InlineData("cold start", "GoWithOneAttempt", "LeaseGrant", 10, false)]
+    [InlineData("cold start", "GoWithOneAttempt", "Put", 5, false)]
+    [InlineData("cold start", "Go", "LeaseGrant", 5, false)]
+    [InlineData("lone survivor", "GoWithOneAttempt", "LeaseGrant", 5, false)]
     public void In_an_outage_only_the_wait_of_a_single_attempt_may_delay_a_refusal(
-        string state, string client, string call, bool endedInFault, bool isAccepted)
+        string state, string client, string call, int seconds, bool isAccepted)
     {
         var difference = new Difference(
             "0.7", Scene.All(new(1)).First(scene => !scene.IsEtcd && scene.State.Name == state), Subject.Server,
             new(Enum.Parse<ClientKind>(client), Route.OneEndpoint, call, DeadlineSeconds: 0), Report.Call,
             new(OutcomeClass.NoEffect, TimeSpan.FromMilliseconds(50), EndedInFault: true),
-            new(OutcomeClass.NoEffect, TimeSpan.FromSeconds(endedInFault ? 5 : 20), endedInFault));
+            new(OutcomeClass.NoEffect, TimeSpan.FromSeconds(seconds), EndedInFault: true));
 
         Assert.Equal(isAccepted, AcceptedDifference.Covers(difference));
     }
