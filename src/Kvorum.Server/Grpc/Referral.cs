@@ -19,8 +19,8 @@ internal sealed class Referral(ServerContext context)
     private static readonly TimeSpan ShortWait = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// How long a call stays open at least after the GOAWAY that it has caused. Kestrel closes the connection with its
-    /// last call, and etcd's Go client retries no write after a reset. So the client should know by then.
+    /// How long a call stays open at least after the GOAWAY that it has caused. The client should know of it by then,
+    /// so that its next attempt uses a new connection. grpc-go repeats a call that crosses a GOAWAY only once.
     /// </summary>
     private static readonly TimeSpan GoAwayTime = TimeSpan.FromMilliseconds(50);
 
@@ -138,7 +138,8 @@ internal sealed class Referral(ServerContext context)
         var isRepeatable = method.Name is "Range" || (IsRepeatable(method) && !call.RequiresLeader);
 
         // Kvorum's client pauses between its attempts, and a counted watch needs many of them.
-        var isPaced = call.IsKvorumClient && method.Name is "Watch" && Gate.Status.HasHadLeader && !Gate.IsSuspended;
+        var isPaced = call is { IsKvorumClient: true, IsGoClient: false } && method.Name is "Watch"
+            && Gate.Status.HasHadLeader && !Gate.IsSuspended;
         var wait = isPaced ? TimeSpan.Zero
             : !call.IsGoClient || method.IsStreaming || Gate.IsSuspended ? ShortWait
             : Gate.Status.HasHadLeader ? JoinWaitOf(call)

@@ -58,7 +58,8 @@ internal static class Listeners
                 listen.Use(SocketUrl.IsSecure(url)
                     ? tls.Use
                     : next => PrefaceSniffer.Use(next, ServerLimits.RequestHeadersTimeout, refusals));
-                listen.Use(ClientConnection.Use);
+                var lifetime = listen.ApplicationServices.GetRequiredService<IHostApplicationLifetime>();
+                listen.Use(next => ClientConnection.Use(next, lifetime.ApplicationStopping));
             }, budget);
         });
         var app = builder.Build();

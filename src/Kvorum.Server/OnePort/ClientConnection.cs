@@ -46,7 +46,8 @@ internal sealed class ClientConnection : ConnectionContext
     }
 
     /// <summary>The last connection middleware before Kestrel's HTTP handling.</summary>
-    public static ConnectionDelegate Use(ConnectionDelegate next) => async inner =>
+    /// <param name="stopping">Ends the wait that <see cref="Linger"/> has asked for.</param>
+    public static ConnectionDelegate Use(ConnectionDelegate next, CancellationToken stopping) => async inner =>
     {
         using var closed = new CancellationTokenSource();
         using var delay = inner.ConnectionClosed.Register(() => closed.CancelAfter(ConnectionLimits.HalfCloseGrace));
@@ -56,7 +57,7 @@ internal sealed class ClientConnection : ConnectionContext
         await next(connection).ConfigureAwait(false);
         if (connection._lingers)
         {
-            await connection.WaitForClientCloseAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await connection.WaitForClientCloseAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     };
 
@@ -103,9 +104,10 @@ internal sealed class ClientConnection : ConnectionContext
         await next(http).ConfigureAwait(false);
     }
 
-    private async Task WaitForClientCloseAsync()
+    private async Task WaitForClientCloseAsync(CancellationToken stopping)
     {
-        using var timeout = new CancellationTokenSource(ConnectionLimits.Linger);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        timeout.CancelAfter(ConnectionLimits.Linger);
         var ignored = new byte[1024];
         while (await _socket.ReceiveAsync(ignored, timeout.Token).ConfigureAwait(false) > 0)
         {

@@ -29,6 +29,9 @@ internal static class ConnectionLimits
     /// <summary>How long a response may take after the client has shut down its sending side.</summary>
     public static readonly TimeSpan HalfCloseGrace = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a client has to receive its last response, after a detached node's GOAWAY.</summary>
-    public static readonly TimeSpan Linger = TimeSpan.FromSeconds(30);
+    /// <summary>
+    /// How long a client has to receive its last response, after a detached node's GOAWAY. Some clients, such as
+    /// grpc-java, never close first, so their connections count against the limits for all of this time.
+    /// </summary>
+    public static readonly TimeSpan Linger = TimeSpan.FromSeconds(10);
 }

@@ -75,17 +75,18 @@ public sealed class ReferralTests
     }
 
     [Theory]
-    [InlineData(KvorumMetadata.Hints, true, false)]
-    [InlineData(KvorumMetadata.Hints, false, true)]
-    [InlineData(ClientVersions.Header, true, true)]
+    [InlineData(false, true, false)]
+    [InlineData(false, false, true)]
+    [InlineData(true, true, true)]
     public async Task Only_a_counted_watch_of_a_Kvorum_client_is_refused_without_a_wait(
-        string header, bool hasHadLeader, bool waits)
+        bool isGo, bool hasHadLeader, bool waits)
     {
         var time = new FakeTimeProvider();
         var status = FakeKvorum.Leading with { Leader = 2, HasJoined = false, HasHadLeader = hasHadLeader };
         using var context = FakeKvorum.Context(new FakeKvorum { Status = status }, time: time);
         time.Advance(context.Gate.DetachedAfter);
-        var http = new DefaultHttpContext { Request = { Headers = { [header] = "3.5" } } };
+        var http = new DefaultHttpContext { Request = { Headers = { [KvorumMetadata.Hints] = "2" } } };
+        http.Request.Headers[ClientVersions.Header] = isGo ? "3.5" : "";
         var owner = context.Gate.Budget.Tenants.Anonymous;
         http.Features.Set(new OpenConnection(new DefaultConnectionContext(), null!, bytes: 0, owner, null!));
         var watch = GrpcMethod.Stream<V3.WatchRequest, V3.WatchResponse>(
