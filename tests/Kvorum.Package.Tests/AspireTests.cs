@@ -28,6 +28,12 @@ public sealed class AspireTests(PackageFeed feed) : IDisposable
         Assert.All(
             ["/state/", "/reminders/", "/members/"],
             kind => Assert.Contains(kind, keys, StringComparison.Ordinal));
+        if (OperatingSystem.IsLinux())
+        {
+            var variables = await File.ReadAllTextAsync($"/proc/{leader.Pid}/environ");
+            Assert.Contains("KVORUM_LOCAL_NODES=3", variables.Split('\0'));
+        }
+
         using (var process = Process.GetProcessById(leader.Pid))
         {
             process.Kill();
