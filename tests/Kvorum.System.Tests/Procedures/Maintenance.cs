@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Text.Json.Nodes;
 
 namespace Kvorum.SystemTests.Procedures;
 
@@ -54,8 +55,14 @@ internal static class Maintenance
         await LeadsAsync(standby);
         main.Start();
 
-        Task LeadsAsync(Member member) => Deployment.EventuallyAsync(
-            () => $"{member.Name} to lead", async () => await deployment.LeaderAsync() == member);
+        // During the transfer that this waits for, the command may find no leader, and then exits with 4.
+        Task LeadsAsync(Member member) => Deployment.EventuallyAsync(() => $"{member.Name} to lead", async () =>
+        {
+            using var show = await KvorumProcess.RunAsync(deployment.AsRoot("leader", "show", "--output=json"));
+            var leader = (string?)JsonNode.Parse(show.Output)?["leader"];
+            Assert.Equal(leader is null ? 4 : 0, show.ExitCode);
+            return leader == member.Name;
+        });
     }
 
     /// <summary>One node goes there and back, and finds its engine itself. Another leaves the engines mixed.</summary>
