@@ -111,7 +111,7 @@ internal sealed class ClientConnection : ConnectionContext
         var ignored = new byte[1024];
         while (await _socket.ReceiveAsync(ignored, timeout.Token).ConfigureAwait(false) > 0)
         {
-            // No call is open, so the client's frames need no answer.
+            timeout.CancelAfter(ConnectionLimits.Linger); // A client that is still receiving sends window updates.
         }
     }
 

@@ -30,8 +30,8 @@ internal static class ConnectionLimits
     public static readonly TimeSpan HalfCloseGrace = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long a client has to receive its last response, after a detached node's GOAWAY. Some clients, such as
-    /// grpc-java, never close first, so their connections count against the limits for all of this time.
+    /// How long a client may be silent while it receives its last response, after a detached node's GOAWAY. Some
+    /// clients, such as grpc-java, never close first, so their connections count against the limits for this time.
     /// </summary>
     public static readonly TimeSpan Linger = TimeSpan.FromSeconds(10);
 }

@@ -108,7 +108,7 @@ public sealed class LimitsPageTests
         $"on the peer port (at most {PeerLimits.ConnectionsMax})",
         $"TCP keep-alive after {KeepAliveSeconds} s;",
         $"HTTP/2 client | pinged after {ConnectionLimits.PingDelay} and closed {ConnectionLimits.PingTimeout} later",
-        $"the client has {ConnectionLimits.Linger} after the last call",
+        $"or once it has sent nothing for {ConnectionLimits.Linger}",
         $"a GET has {ConnectionLimits.HalfCloseGrace} to finish",
         $"below {Size(ConnectionLimits.BodyBytesPerSecondMin)}/s after {ConnectionLimits.RequestBodyGrace};",
         $"at most {ServerLimits.RequestHeadersMax}, and {Size(ServerLimits.RequestHeadersBytesMax)} in total",

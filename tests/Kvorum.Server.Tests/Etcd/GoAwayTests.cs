@@ -61,7 +61,7 @@ public sealed class GoAwayTests
             () => context.Connections.Occupancy.Count < count);
     }
 
-    /// <summary>Pauses the node until the client has opened a second connection. Its open calls keep the first.</summary>
+    /// <summary>Pauses the node until the client has a second connection. Its open calls keep the first.</summary>
     private static async Task CauseGoAwayAsync(ServerContext context, EtcdClient client, FrozenLink link)
     {
         context.Gate.Suspend(true);
