@@ -36,6 +36,8 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         { "0.6", "rocksdb", 3238198624u, 0x5adde019e1039540 },
         { "0.7", "memory", 3691918321u, 0x050e14f7b0179873 },
         { "0.7", "rocksdb", 737078967u, 0x4be24ea8fa1b6727 },
+        { "0.8", "memory", 3219397509u, 0x5f39114f9400e636 },
+        { "0.8", "rocksdb", 291834698u, 0x7e2214b824c0f8e8 },
     };
 
     public static TheoryData<string, string, uint, long> Archives =>
