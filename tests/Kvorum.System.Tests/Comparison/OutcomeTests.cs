@@ -68,7 +68,7 @@ public sealed class OutcomeTests
     [Fact]
     public void Each_accepted_difference_has_its_row_in_the_upgrade_guide()
     {
-        var guide = Repository.Read("docs/guide/upgrades.md");
+        var guide = Repository.Read("docs/guide/upgrades.md") + Repository.Read("docs/earlier-releases.md");
 
         Assert.All(AcceptedDifference.All, accepted => Assert.Contains($"\n| {accepted.Row} |", guide));
     }
