@@ -5,6 +5,12 @@ namespace Kvorum.Deploy.Tests;
 /// <summary>The compose files and their scripts at work, with podman, as the guide says.</summary>
 public sealed class ContainerTests(ContainerImage image) : IClassFixture<ContainerImage>
 {
+    public static TheoryData<string> ComposeFiles =>
+    [
+        .. Directory.GetFiles(Repository.At("deploy"), "*compose*.yml", SearchOption.AllDirectories)
+            .Select(file => Path.GetRelativePath(Repository.Root, file)),
+    ];
+
     [Fact]
     [Trait("Campaign", "sample")]
     public async Task The_guide_and_the_readme_are_right_about_three_nodes_from_the_host()
@@ -19,19 +25,26 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
     }
 
     [Theory]
-    [InlineData("deploy/docker/compose.yml")]
-    [InlineData("deploy/docker/partition/compose.yml")]
+    [MemberData(nameof(ComposeFiles))]
     [Trait("Campaign", "sample")]
     public async Task One_service_builds_the_image_and_none_pulls_it(string file)
     {
-        Tool.Require("docker-compose", "conda-forge package docker-compose");
-        var (code, output) = await Tool.TryRunAsync(
-            Wait.Usual, "docker-compose", ["--file", Repository.At(file), "config", "--format", "json"]);
-        Assert.True(code == 0, output);
-        var services = Assert.IsType<JsonObject>(JsonNode.Parse(output)?["services"]);
+        var services = await ServicesAsync(file);
         Assert.Single(services, service => service.Value?["build"] is not null);
         Assert.All(services, service => Assert.Equal("never", $"{service.Value?["pull_policy"]}"));
     }
+
+    /// <summary>Existing volumes record these peer URLs.</summary>
+    [Theory]
+    [MemberData(nameof(ComposeFiles))]
+    [Trait("Campaign", "sample")]
+    public async Task A_node_keeps_its_peer_url_and_listens_on_whatever_address_it_gets(string file) =>
+        Assert.All(await ServicesAsync(file), service =>
+        {
+            var variables = service.Value?["environment"];
+            Assert.Equal("http://0.0.0.0:2380", $"{variables?["KVORUM_LISTEN_PEER_URLS"]}");
+            Assert.Equal($"http://{service.Key}:2380", $"{variables?["KVORUM_INITIAL_ADVERTISE_PEER_URLS"]}");
+        });
 
     [Fact]
     [Trait("Campaign", "sample")]
@@ -107,6 +120,15 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
             : image.Program;
         var (code, output) = await sandbox.RunAsync($"tests/Kvorum.Deploy.Tests/service.sh '{program}'");
         Assert.True(code == 0 && output.Contains("The checklist works.", StringComparison.Ordinal), output);
+    }
+
+    private static async Task<JsonObject> ServicesAsync(string file)
+    {
+        Tool.Require("docker-compose", "conda-forge package docker-compose");
+        var (code, output) = await Tool.TryRunAsync(
+            Wait.Usual, "docker-compose", ["--file", Repository.At(file), "config", "--format", "json"]);
+        Assert.True(code == 0, output);
+        return Assert.IsType<JsonObject>(JsonNode.Parse(output)?["services"]);
     }
 
     private static IEnumerable<string> OnEveryNode(int count) => Enumerable.Range(8080, count).SelectMany(port => new[]

@@ -10,6 +10,8 @@ x-node: &node
 
 x-cluster: &cluster
   KVORUM_INITIAL_CLUSTER: node1=http://node1:2380,node2=http://node2:2380,node3=http://node3:2380,node4=http://node4:2380,node5=http://node5:2380
+  # A name here would be resolved only once, but a container's address changes when it rejoins the network.
+  KVORUM_LISTEN_PEER_URLS: http://0.0.0.0:2380
   # Clear text: the network is the nodes' own, and the ports below are open to this machine alone.
   KVORUM_ALLOW_INSECURE: "true"
   # The dashboard may break the nodes as well; its requests come from outside of the containers.
@@ -34,7 +36,7 @@ services:
     environment:
       <<: *cluster
       KVORUM_NAME: node1
-      KVORUM_LISTEN_PEER_URLS: http://node1:2380
+      KVORUM_INITIAL_ADVERTISE_PEER_URLS: http://node1:2380
       KVORUM_LISTEN_CLIENT_URLS: http://0.0.0.0:8080
       KVORUM_ADVERTISE_CLIENT_URLS: http://node1:8080,http://localhost:8080
       KVORUM_ENDPOINTS: http://127.0.0.1:8080
@@ -47,7 +49,7 @@ services:
     environment:
       <<: *cluster
       KVORUM_NAME: node2
-      KVORUM_LISTEN_PEER_URLS: http://node2:2380
+      KVORUM_INITIAL_ADVERTISE_PEER_URLS: http://node2:2380
       KVORUM_LISTEN_CLIENT_URLS: http://0.0.0.0:8081
       KVORUM_ADVERTISE_CLIENT_URLS: http://node2:8081,http://localhost:8081
       KVORUM_ENDPOINTS: http://127.0.0.1:8081
@@ -60,7 +62,7 @@ services:
     environment:
       <<: *cluster
       KVORUM_NAME: node3
-      KVORUM_LISTEN_PEER_URLS: http://node3:2380
+      KVORUM_INITIAL_ADVERTISE_PEER_URLS: http://node3:2380
       KVORUM_LISTEN_CLIENT_URLS: http://0.0.0.0:8082
       KVORUM_ADVERTISE_CLIENT_URLS: http://node3:8082,http://localhost:8082
       KVORUM_ENDPOINTS: http://127.0.0.1:8082
@@ -73,7 +75,7 @@ services:
     environment:
       <<: *cluster
       KVORUM_NAME: node4
-      KVORUM_LISTEN_PEER_URLS: http://node4:2380
+      KVORUM_INITIAL_ADVERTISE_PEER_URLS: http://node4:2380
       KVORUM_LISTEN_CLIENT_URLS: http://0.0.0.0:8083
       KVORUM_ADVERTISE_CLIENT_URLS: http://node4:8083,http://localhost:8083
       KVORUM_ENDPOINTS: http://127.0.0.1:8083
@@ -86,7 +88,7 @@ services:
     environment:
       <<: *cluster
       KVORUM_NAME: node5
-      KVORUM_LISTEN_PEER_URLS: http://node5:2380
+      KVORUM_INITIAL_ADVERTISE_PEER_URLS: http://node5:2380
       KVORUM_LISTEN_CLIENT_URLS: http://0.0.0.0:8084
       KVORUM_ADVERTISE_CLIENT_URLS: http://node5:8084,http://localhost:8084
       KVORUM_ENDPOINTS: http://127.0.0.1:8084
