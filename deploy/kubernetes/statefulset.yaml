@@ -4,7 +4,7 @@ kind: StatefulSet
 metadata:
   name: kvorum
   labels: { app.kubernetes.io/name: kvorum }
-  annotations: { kvorum/revision: "1-77c3f412c5" }
+  annotations: { kvorum/revision: "1-55965e5ab1" }
 spec:
   replicas: 3 # Must match the ConfigMap kvorum-members.
   serviceName: kvorum-nodes
@@ -60,7 +60,7 @@ spec:
               valueFrom:
                 fieldRef: { fieldPath: metadata.namespace }
             - name: KVORUM_ENDPOINTS
-              value: http://$(KVORUM_NAME).kvorum-nodes.$(POD_NAMESPACE).svc:2379
+              value: http://127.0.0.1:2379
             - name: KVORUM_ADVERTISE_CLIENT_URLS
               value: "http://$(KVORUM_NAME).kvorum-nodes.$(POD_NAMESPACE).svc:2379"
             - name: KVORUM_ALLOW_INSECURE

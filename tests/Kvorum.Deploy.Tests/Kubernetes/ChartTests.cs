@@ -8,6 +8,7 @@ namespace Kvorum.Deploy.Tests.Kubernetes;
 public sealed class ChartTests
 {
     private const string Source = "# Source: kvorum/templates/";
+    private const string OwnName = "$(KVORUM_NAME).kvorum-nodes.$(POD_NAMESPACE).svc";
 
     [Theory]
     [InlineData("--set=replicaCount=9")]
@@ -124,6 +125,41 @@ public sealed class ChartTests
     {
         var manifests = await Chart.RenderAsync($$"""--set-json={{map}}={"{{key}}":"{{value}}"}""");
         Assert.Equal(templates, manifests.Split(key).Length - 1);
+    }
+
+    /// <summary>A default would change the token of existing releases, whose founders refuse that.</summary>
+    [Fact]
+    public async Task Every_installation_of_the_guide_sets_a_token_and_the_chart_sets_none()
+    {
+        var installations = Repository.Read("docs/guide/helm.md").Replace("\\\n", "").Split('\n')
+            .Where(line => line.StartsWith("helm ", StringComparison.Ordinal) && line.Contains("install ")).ToArray();
+
+        Assert.NotEmpty(installations);
+        Assert.All(installations, line => Assert.Contains("settings.initial-cluster-token=", line));
+        Assert.DoesNotContain("CLUSTER_TOKEN", await Chart.RenderAsync(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("tls.peer.existingSecret=peers", "http://127.0.0.1:2379")]
+    [InlineData("tls.client.existingSecret=clients", $"https://{OwnName}:2379")]
+    [InlineData("settings.host-whitelist=a", $"http://{OwnName}:2379")]
+    [InlineData("extraEnv[0].name=KVORUM_HOST_WHITELIST", $"http://{OwnName}:2379")]
+    public async Task Commands_in_a_member_need_dns_only_for_a_certificate_or_a_whitelist(string values, string endpoint)
+    {
+        var manifests = await Chart.RenderAsync($"--set={values}", "-stemplates/statefulset.yaml");
+        Assert.Equal($"value: {endpoint}", manifests.Split("KVORUM_ENDPOINTS\n")[1].Split('\n')[0].Trim());
+    }
+
+    [Theory]
+    [InlineData("podSecurityContext.fsGroup=7", 3)]
+    [InlineData("podSecurityContext.fsGroup=0", 3)]
+    [InlineData("podSecurityContext.fsGroup=null", 0)]
+    [InlineData("podSecurityContext=null", 0)]
+    public async Task Private_keys_are_hidden_from_others_if_a_group_can_read_them(string values, int volumes)
+    {
+        var manifests = await Chart.RenderAsync(
+            $"--set=tls.client.existingSecret=clients,tls.peer.existingSecret=peers,{values}");
+        Assert.Equal(volumes, manifests.Split($"defaultMode: {0b100_100_000} ").Length - 1);
     }
 
     [Fact]

@@ -160,7 +160,7 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         await release.SecureAsync(clients, peers);
         await release.InstallAsync(
             "--set=tls.client.existingSecret=clients,tls.peer.existingSecret=peers",
-            "--set=auth.existingSecret=root,settings.bcrypt-cost=4");
+            "--set=auth.existingSecret=root,settings.bcrypt-cost=4", release.Token);
         var first = await release.SettleAsync(3);
         using var anonymous = new KvorumClient(release.Options with { User = null, Password = null });
         await Assert.ThrowsAsync<KvorumRefusedException>(() => anonymous.PutAsync("early", "x"));
@@ -204,7 +204,7 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         var url = bucket.Url("chart");
         string[] values =
         [
-            $"--set-literal=settings.archive={url}", "--set=serviceAccountName=archiver",
+            $"--set-literal=settings.archive={url}", "--set=serviceAccountName=archiver", release.Token,
             $"--set=extraEnv[0].name=AWS_ACCESS_KEY_ID,extraEnv[0].value={S3Server.KeyId}",
             $"--set=extraEnv[1].name=AWS_SECRET_ACCESS_KEY,extraEnv[1].value={S3Server.Secret}",
         ];

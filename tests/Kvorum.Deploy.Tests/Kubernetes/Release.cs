@@ -31,6 +31,9 @@ internal sealed class Release
     /// <summary>Those of a client of all pods.</summary>
     public KvorumClientOptions Options { get; private set; }
 
+    /// <summary>The flag with which the guide installs a release.</summary>
+    public string Token => $"--set=settings.initial-cluster-token={Kubelet.Space}";
+
     public Pod this[int pod] => Kubelet.Find(NameOf(pod)) ?? throw new InvalidOperationException($"No pod {pod}.");
 
     public static string NameOf(int pod) => $"kvorum-{pod}";

@@ -192,8 +192,11 @@ public sealed class ReleaseTests(ControlPlane plane)
     {
         await SaveBackupAsync(Path.Combine(await release.CreateClaimAsync("old"), "one.db"));
         await release.InstallAsync(
-            "--set=replicaCount=1,settings.engine=rocksdb,restore.existingClaim=old,restore.file=one.db", "--wait");
+            "--set=replicaCount=1,settings.engine=rocksdb,restore.existingClaim=old,restore.file=one.db", "--wait",
+            release.Token);
         await release.UpgradeAsync("--wait");
+        Assert.Equal(0, (await release[0].Container.ExecAsync(
+            ["grep", $"\"{release.Kubelet.Space}\"", "/var/lib/kvorum/member.json"])).Code); // It has the token.
         await release.UpgradeAsync("--set=replicaCount=3", "--wait");
         var members = await release.SettleAsync(3);
 

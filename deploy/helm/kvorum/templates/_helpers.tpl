@@ -123,10 +123,15 @@ http://{{ last . }}.{{ include "kvorum.name" $root }}-nodes:2380
 {{- end }}
 {{- end }}
 
+{{/* Hides a private key from other users; 288 is 0440. Without an fsGroup, only root could then read it. */}}
+{{- define "kvorum.keyMode" -}}
+{{- if not (kindIs "invalid" (.Values.podSecurityContext | default dict).fsGroup) }}, defaultMode: 288{{ end }}
+{{- end }}
+
 {{- define "kvorum.clientVolumes" -}}
 {{- with include "kvorum.tlsSecret" (list . "client") }}
 - name: client-tls
-  secret: { secretName: {{ quote . }} }
+  secret: { secretName: {{ quote . }}{{ include "kvorum.keyMode" $ }} }
 {{- end }}
 {{- with .Values.auth.existingSecret }}
 - name: auth

@@ -50,7 +50,13 @@ env:
       fieldRef: { fieldPath: metadata.name }
   {{- include "kvorum.clientEnv" . | nindent 2 }}
   - name: KVORUM_ENDPOINTS
+    {{- /* DNS gives a replaced pod's old address for a while, but a certificate or a whitelist needs the name. */}}
+    {{- $mayListHosts := list .Values.settings .Values.extraEnv | toJson | regexMatch "(?i)host.whitelist|config.file" }}
+    {{- if or (include "kvorum.tlsSecret" (list . "client")) $mayListHosts }}
     value: {{ include "kvorum.clientUrl" (list . "$(KVORUM_NAME)") }}
+    {{- else }}
+    value: http://127.0.0.1:2379
+    {{- end }}
   {{- range $name, $value := $own }}
   - name: KVORUM_{{ $name | upper | replace "-" "_" }}
     value: {{ quote $value }}
@@ -96,7 +102,7 @@ env:
 {{- include "kvorum.clientVolumes" . }}
 {{- with include "kvorum.tlsSecret" (list . "peer") }}
 - name: peer-tls
-  secret: { secretName: {{ quote . }} }
+  secret: { secretName: {{ quote . }}{{ include "kvorum.keyMode" $ }} }
 {{- end }}
 {{- if and .Values.backup.enabled .Values.backup.existingClaim }}
 - name: backups
