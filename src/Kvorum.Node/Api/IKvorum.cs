@@ -281,7 +281,7 @@ public sealed record NodeStatus
     internal bool HasHadLeader { get; init; }
 
     /// <summary>Whether this node has led, or has applied a leader's read index, since it started.</summary>
-    internal bool HasJoined { get; init; }
+    internal bool IsWarm { get; init; }
 
     /// <summary>
     /// Whether a leader has sent this node more than heartbeats since it started, so that it can tell how far it lags.

@@ -295,7 +295,7 @@ internal sealed class Replica
 
         TimeLeases();
         _maintenance.OnTick(_now, _raft);
-        if (_diagnostics.Status.Join.Tick(_now, _raft.Leader is not null)
+        if (_diagnostics.Status.WarmUp.Tick(_now, _raft.Leader is not null)
             || (_roundTrips is not null && _raft.Role is Role.Leader && _roundTrips.IsProbeDue(_now))
             || (_state.Applier.Restart.NeedsReadIndex && _raft.Leader is not null
                 && _now % _options.HeartbeatTicks == 0))
@@ -525,7 +525,7 @@ internal sealed class Replica
         if (outcome.Accepted)
         {
             _state.Applier.Restart.OnTarget(outcome.Index);
-            _diagnostics.Status.Join.OnReadIndex(outcome.Index);
+            _diagnostics.Status.WarmUp.OnReadIndex(outcome.Index);
         }
 
         _requests.Reads.OnOutcome(outcome);

@@ -36,12 +36,12 @@ internal sealed class StatusPublisher
         _detector = detector;
         _memory = memory;
         _current = Empty();
-        Join = new JoinProgress(options.HeartbeatTicks);
+        WarmUp = new WarmUpProgress(options.HeartbeatTicks);
     }
 
     public NodeStatus Current => Volatile.Read(ref _current);
 
-    public JoinProgress Join { get; }
+    public WarmUpProgress WarmUp { get; }
 
     /// <summary>The value to publish in the next update. It is set on the replica's thread.</summary>
     public TimeSpan? OldestRevisionAge { private get; set; }
@@ -108,7 +108,7 @@ internal sealed class StatusPublisher
             ClusterVersion = _recovery.Machine.ClusterVersion,
             RequiredVersion = _fence.Own.Required,
         };
-        Publish(Join.Describe(_detector.Describe(status)));
+        Publish(WarmUp.Describe(_detector.Describe(status)));
     }
 
     /// <summary>

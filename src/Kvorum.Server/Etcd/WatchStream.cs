@@ -335,12 +335,12 @@ internal sealed class WatchStream : IDisposable
         }
 
         // Reject the watcher. A token that another node issued while it had no quorum is valid only on that node, so a
-        // client with such a token must log in again. So must one whose token a joining node does not know yet. etcd's
-        // Go client logs in again only after the whole stream fails, so throw for it. Other clients log in again when
-        // the watcher is cancelled.
+        // client with such a token must log in again. So must one whose token is unknown to a node that is still
+        // warming up. etcd's Go client logs in again only after the whole stream fails, so throw for it. Other clients
+        // log in again when the watcher is cancelled.
         _call.CountRefusal(failure: null);
         var refused = _call.Caller.Refuse(refusal, need);
-        return refusal is Refusal.InvalidToken && (_call.Caller.HasLocalToken || _call.IsNodeJoining)
+        return refusal is Refusal.InvalidToken && (_call.Caller.HasLocalToken || _call.IsNodeWarmingUp)
             && _call.IsGoClient
             ? throw EtcdErrors.LogInAndResume(refused)
             : EtcdErrors.CancelReasonOf(refused);

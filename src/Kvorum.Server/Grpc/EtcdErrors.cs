@@ -157,7 +157,7 @@ internal static class EtcdErrors
     private static bool MustResume(Grpc.GrpcMethod method, Grpc.GrpcCall call) => method.IsWatch
         ? call.HasLeader || !call.RequiresLeader
         : method.Use is MemoryUse.Renewals
-            && (call.HasLeader || call is { IsGoClient: true, RequiresLeader: false, IsNodeJoining: true });
+            && (call.HasLeader || call is { IsGoClient: true, RequiresLeader: false, IsNodeWarmingUp: true });
 
     /// <summary>
     /// Returns the error text for an exceeded quota. Its prefix must not change, because released clients match it.

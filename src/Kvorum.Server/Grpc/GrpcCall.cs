@@ -73,7 +73,7 @@ internal sealed class GrpcCall : ClientRequest
 
     public bool HasLeader => _context.Status.Leader is not null;
 
-    public bool IsNodeJoining => _context.Gate.IsJoining;
+    public bool IsNodeWarmingUp => _context.Gate.IsWarmingUp;
 
     /// <summary>Fires when the client disconnects or cancels, or when the server ends a long-running call.</summary>
     public override CancellationToken Cancel => _end?.Token ?? Http.RequestAborted;
@@ -87,15 +87,15 @@ internal sealed class GrpcCall : ClientRequest
     /// </summary>
     private bool IsRetryProbe => Metadata(KvorumMetadata.Session) == "0" && Metadata(KvorumMetadata.Sequence) == "0";
 
-    /// <summary>Sends the client on if its request needs a leader, and this node is detached or joining.</summary>
+    /// <summary>Sends the client on if its request needs a leader, and this node is detached or warming up.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
     public Task ReferIfDetachedAsync(bool needsLeader) =>
         needsLeader && Referral is var (rules, method) ? rules.CheckLeaderAsync(method, this) : Task.CompletedTask;
 
-    public override Task WaitForJoinAsync() =>
+    public override Task WaitForWarmUpAsync() =>
         Referral is not var (rules, method) || method.IsForOperators ? Task.CompletedTask
         : HasLeader ? rules.CheckLeaderAsync(method, this)
-        : rules.WaitForJoinAsync(method, this);
+        : rules.WaitForWarmUpAsync(method, this);
 
     /// <summary>Ends a long-running call with an error. The first reason wins. Callable from any thread.</summary>
     public void End(GrpcException reason)

@@ -1,8 +1,8 @@
 namespace Kvorum.Server.Grpc;
 
 /// <summary>
-/// Sends gRPC clients on to another member while this node has a <see cref="Detachment"/>, or is joining. A call is
-/// refused before it has any effect, with a status after which its client tries the next endpoint. Thread-safe.
+/// Sends gRPC clients on to another member while this node has a <see cref="Detachment"/>, or is warming up. A call
+/// is refused before it has any effect, with a status after which its client tries the next endpoint. Thread-safe.
 /// </summary>
 internal sealed class Referral(ServerContext context)
 {
@@ -46,7 +46,7 @@ internal sealed class Referral(ServerContext context)
     }
 
     /// <summary>
-    /// Returns how much of its deadline a call keeps when it waits for the node to join. It is little, because the node
+    /// Returns how much of its deadline a call keeps when it waits for a warm node. It is little, because the node
     /// will probably serve the call, and some clients make only one attempt. It is not less than a short wait, because
     /// a retry has only that rest as its deadline, and may reach this node again.
     /// </summary>
@@ -62,22 +62,22 @@ internal sealed class Referral(ServerContext context)
     /// <summary>Checks a call again, once its request has shown that it needs a leader.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
     public Task CheckLeaderAsync(GrpcMethod method, GrpcCall call) =>
-        CannotServe ? WaitForLeaderAndJoinAsync(method, call) : WaitForJoinAsync(method, call);
+        CannotServe ? WaitForLeaderAndWarmUpAsync(method, call) : WaitForWarmUpAsync(method, call);
 
     /// <summary>
-    /// Holds a unary call of etcd's Go client until the node has joined. In the node it could only time out, and that
+    /// Holds a unary call of etcd's Go client until the node is warm. In the node it could only time out, and that
     /// client retries no such write. Streams pass, so a node that replays its log keeps its watches and renewals.
     /// </summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
-    public Task WaitForJoinAsync(GrpcMethod method, GrpcCall call)
+    public Task WaitForWarmUpAsync(GrpcMethod method, GrpcCall call)
     {
-        if (!Gate.IsJoining || Gate.Status.IsRefusing || Gate.Detachment is not Detachment.None || method.IsStreaming
+        if (!Gate.IsWarmingUp || Gate.Status.IsRefusing || Gate.Detachment is not Detachment.None || method.IsStreaming
             || !call.IsGoClient || !Retries(call))
         {
             return Task.CompletedTask;
         }
 
-        return WaitOrReferAsync(call, JoinWaitOf(call), () => Gate.IsJoining);
+        return WaitOrReferAsync(call, WarmUpWaitOf(call), () => Gate.IsWarmingUp);
     }
 
     /// <summary>Asks the client for a new connection, if this node cannot serve and that is due.</summary>
@@ -125,11 +125,11 @@ internal sealed class Referral(ServerContext context)
         };
     }
 
-    private async Task WaitForLeaderAndJoinAsync(GrpcMethod method, GrpcCall call)
+    private async Task WaitForLeaderAndWarmUpAsync(GrpcMethod method, GrpcCall call)
     {
         // A client that is never sent on may give the call up before it fails here, so its connection closes now.
         await (Retries(call) ? WaitOrReferAsync(method, call) : CloseIfDueAsync(call)).ConfigureAwait(false);
-        await WaitForJoinAsync(method, call).ConfigureAwait(false);
+        await WaitForWarmUpAsync(method, call).ConfigureAwait(false);
     }
 
     private Task WaitOrReferAsync(GrpcMethod method, GrpcCall call)
@@ -142,13 +142,13 @@ internal sealed class Referral(ServerContext context)
             && Gate.Status.HasHadLeader && !Gate.IsSuspended;
         var wait = isPaced ? TimeSpan.Zero
             : !call.IsGoClient || method.IsStreaming || Gate.IsSuspended ? ShortWait
-            : Gate.Status.HasHadLeader ? JoinWaitOf(call)
+            : Gate.Status.HasHadLeader ? WarmUpWaitOf(call)
             : WaitOf(call.ClientTimeout, isRepeatable, context.Options);
         return WaitOrReferAsync(call, wait, () => Gate.Detachment is not Detachment.None);
     }
 
     /// <summary>Returns the request timeout, or less if the call would otherwise not keep its reserve.</summary>
-    private TimeSpan JoinWaitOf(GrpcCall call)
+    private TimeSpan WarmUpWaitOf(GrpcCall call)
     {
         var spare = call.ClientTimeout is { } deadline ? call.ClientTimeLeft - ReserveOf(deadline) : null;
         return spare < Gate.Timeout ? spare.Value : Gate.Timeout;
@@ -167,7 +167,7 @@ internal sealed class Referral(ServerContext context)
             }
 
             var pause = Task.Delay(left < ShortWait ? left : ShortWait, context.Time, call.Cancel);
-            await (Gate.Joined is { IsCompleted: false } joined ? Task.WhenAny(pause, joined).Unwrap() : pause)
+            await (Gate.WarmedUp is { IsCompleted: false } warm ? Task.WhenAny(pause, warm).Unwrap() : pause)
                 .ConfigureAwait(false);
         }
     }

@@ -3,7 +3,7 @@ using Kvorum.Node;
 namespace Kvorum.Server.Grpc;
 
 /// <summary>Sends a call on to another member; see <see cref="Referral"/>.</summary>
-/// <param name="detachment">None for a node that is still joining.</param>
+/// <param name="detachment">None for a node that is still warming up.</param>
 internal sealed class ReferredException(Detachment detachment)
     : KvorumException($"This node {CauseOf(detachment)}. Nothing was changed; retry on another member.")
 {

@@ -70,7 +70,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
     public static ClientRequest Of(HttpContext http) => http.Features.GetRequiredFeature<ClientRequest>();
 
-    public virtual Task WaitForJoinAsync() => Task.CompletedTask;
+    public virtual Task WaitForWarmUpAsync() => Task.CompletedTask;
 
     public virtual void Dispose()
     {

@@ -11,8 +11,8 @@ internal interface IRequestDeadline
     CancellationToken Cancel { get; }
 
     /// <summary>
-    /// Call it before waiting for the leader. While the node is joining, it can send the client on to another member
-    /// before the deadline has passed.
+    /// Call it before waiting for the leader. While the node is warming up, it can send the client on to another
+    /// member before the deadline has passed.
     /// </summary>
-    Task WaitForJoinAsync();
+    Task WaitForWarmUpAsync();
 }

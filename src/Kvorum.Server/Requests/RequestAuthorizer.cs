@@ -291,7 +291,7 @@ internal sealed class RequestAuthorizer : IDisposable
     /// </summary>
     public async Task CatchUpAuthAsync()
     {
-        await _deadline.WaitForJoinAsync().ConfigureAwait(false);
+        await _deadline.WaitForWarmUpAsync().ConfigureAwait(false);
         try
         {
             await _gate.CatchUpAsync(Consistency.Linearizable, _deadline).ConfigureAwait(false);

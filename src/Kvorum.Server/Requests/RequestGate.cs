@@ -18,7 +18,7 @@ internal sealed class RequestGate
     private readonly bool _requiresAuth;
     private volatile IKvorum _node;
     private volatile NodeMetrics _metrics;
-    private volatile Task? _joined;
+    private volatile Task? _warmedUp;
     private volatile string? _closedBecause;
     private volatile bool _isSuspended;
     private volatile bool _hasRival;
@@ -37,7 +37,7 @@ internal sealed class RequestGate
         TimeProvider time)
     {
         _node = node;
-        _joined = LocalNode?.WaitForAsync(status => status.HasJoined);
+        _warmedUp = LocalNode?.WaitForAsync(status => status.IsWarm);
         _metrics = metrics;
         Audit = audit;
         Timeout = options.RequestTimeout;
@@ -138,33 +138,50 @@ internal sealed class RequestGate
 
     public bool IsSuspended => _isSuspended;
 
-    /// <summary>How long after its start a node that has not joined its cluster begins to send clients on.</summary>
+    /// <summary>How long after its start a node that is not warm begins to send clients on.</summary>
     public TimeSpan DetachedAfter { get; }
 
     /// <summary>
     /// Why clients should use another member. A node that has lost its leader is not detached, because it cannot tell
     /// whether the others have one. Nor is a node that is catching up, which is impaired if that takes long.
     /// </summary>
-    public Detachment Detachment => _isSuspended ? Detachment.Paused
-        : Status is not { HasJoined: false } status || (status.KnowsLeaderCommit && status.HasHadLeader)
-            ? Detachment.None
-        : _hasRival && status is { HasHadLeader: false, Leader: null } ? Detachment.BesideRival
-        : IsOverdue ? Detachment.NoLeaderSinceStart
-        : Detachment.None;
+    public Detachment Detachment
+    {
+        get
+        {
+            if (_isSuspended)
+            {
+                return Detachment.Paused;
+            }
+
+            var status = Status;
+            if (status.IsWarm || (status.KnowsLeaderCommit && status.HasHadLeader))
+            {
+                return Detachment.None;
+            }
+
+            if (_hasRival && status is { HasHadLeader: false, Leader: null })
+            {
+                return Detachment.BesideRival;
+            }
+
+            return IsOverdue ? Detachment.NoLeaderSinceStart : Detachment.None;
+        }
+    }
 
     /// <summary>
-    /// Whether a write that is in the node would wait for it to join. A slow replay fails no such write, but every
-    /// other impairment does.
+    /// Whether a write that is in the node would wait for it to become warm. A slow replay fails no such write,
+    /// but every other impairment does.
     /// </summary>
-    public bool IsJoining => Status is { HasJoined: false, Impairment: Impairment.None or Impairment.ApplyStalled }
+    public bool IsWarmingUp => Status is { IsWarm: false, Impairment: Impairment.None or Impairment.ApplyStalled }
         and { Role: not NodeRole.Stopped } && !_isSuspended && _closedBecause is null;
 
-    /// <summary>Whether the node has not joined its cluster within <see cref="DetachedAfter"/> of its start.</summary>
+    /// <summary>Whether the node has not become warm within <see cref="DetachedAfter"/> of its start.</summary>
     public bool IsOverdue =>
-        !Status.HasJoined && Budget.Time.GetElapsedTime(Volatile.Read(ref _startedAt)) >= DetachedAfter;
+        !Status.IsWarm && Budget.Time.GetElapsedTime(Volatile.Read(ref _startedAt)) >= DetachedAfter;
 
-    /// <summary>Completes when the node has joined; null if the node is a substitute.</summary>
-    public Task? Joined => _joined;
+    /// <summary>Completes when the node is warm; null if the node is a substitute.</summary>
+    public Task? WarmedUp => _warmedUp;
 
     public IKvorum RunningNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason)
         : _isSuspended ? throw new NoLeaderException()
@@ -191,7 +208,7 @@ internal sealed class RequestGate
         _metrics = metrics;
         _authBeforeRestart = auth;
         Volatile.Write(ref _startedAt, Budget.Time.GetTimestamp());
-        _joined = restarted.WaitForAsync(status => status.HasJoined);
+        _warmedUp = restarted.WaitForAsync(status => status.IsWarm);
         _node = restarted;
         _closedBecause = null;
     }

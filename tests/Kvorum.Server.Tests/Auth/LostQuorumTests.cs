@@ -37,8 +37,8 @@ public sealed class LostQuorumTests
         await cluster.StartNodeAsync(2);
         await cluster.Nodes.GetUntilAsync(2, "/readyz", 200);
 
-        // A node is ready a moment before it has joined. Until then, any unknown token makes Go log in and retry.
-        await LabCluster.WaitAsync("n2 to join", () => cluster.Nodes.Servers[^1].Node.Status.HasJoined);
+        // A node is ready a moment before it is warm. Until then, any unknown token makes Go log in and retry.
+        await LabCluster.WaitAsync("n2 to be warm", () => cluster.Nodes.Servers[^1].Node.Status.IsWarm);
         using var other = new EtcdClient(cluster.Nodes.Url(2, "/"));
         using var local = await other.WatchAsync(("token", token), ("client-api-version", "3.5"));
         using var bad = await other.WatchAsync(("token", "unknown"), ("client-api-version", "3.5"));

@@ -175,6 +175,6 @@ public sealed class UnknownRulesTests
 
     private sealed record Deadline(TimeSpan Remaining = default, CancellationToken Cancel = default) : IRequestDeadline
     {
-        public Task WaitForJoinAsync() => Task.CompletedTask;
+        public Task WaitForWarmUpAsync() => Task.CompletedTask;
     }
 }

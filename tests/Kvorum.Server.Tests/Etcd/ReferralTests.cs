@@ -48,13 +48,13 @@ public sealed class ReferralTests
     [InlineData(false, true, 3_600, false)]
     [InlineData(false, false, 5, true)]
     public void Neither_a_start_nor_catching_up_nor_a_lost_quorum_detaches_a_node(
-        bool hasJoined, bool isCatchingUp, int seconds, bool isDetached)
+        bool isWarm, bool isCatchingUp, int seconds, bool isDetached)
     {
         var time = new TestClock();
-        var status = FakeKvorum.Leading with { Leader = null, HasJoined = hasJoined };
+        var status = FakeKvorum.Leading with { Leader = null, IsWarm = isWarm };
         var node = new FakeKvorum { Status = status with { KnowsLeaderCommit = true, HasHadLeader = isCatchingUp } };
         using var context = FakeKvorum.Context(node, time: time);
-        context.Gate.SetRival(exists: hasJoined);
+        context.Gate.SetRival(exists: isWarm);
         time.Advance(TimeSpan.FromSeconds(seconds));
 
         Assert.Equal(isDetached, context.Gate.Detachment is not Detachment.None);
@@ -64,7 +64,7 @@ public sealed class ReferralTests
     public void Heartbeats_alone_do_not_keep_a_node_from_being_detached()
     {
         var time = new TestClock();
-        var node = new FakeKvorum { Status = FakeKvorum.Leading with { Leader = 2, HasJoined = false } };
+        var node = new FakeKvorum { Status = FakeKvorum.Leading with { Leader = 2, IsWarm = false } };
         using var context = FakeKvorum.Context(node, time: time);
         context.Gate.SetRival(exists: true);
         Assert.Equal(Detachment.None, context.Gate.Detachment);
@@ -82,7 +82,7 @@ public sealed class ReferralTests
         bool isGo, bool hasHadLeader, bool waits)
     {
         var time = new FakeTimeProvider();
-        var status = FakeKvorum.Leading with { Leader = 2, HasJoined = false, HasHadLeader = hasHadLeader };
+        var status = FakeKvorum.Leading with { Leader = 2, IsWarm = false, HasHadLeader = hasHadLeader };
         using var context = FakeKvorum.Context(new FakeKvorum { Status = status }, time: time);
         time.Advance(context.Gate.DetachedAfter);
         var http = new DefaultHttpContext { Request = { Headers = { [KvorumMetadata.Hints] = "2" } } };

@@ -26,7 +26,7 @@ internal sealed class FakeKvorum : IKvorum
         Role = NodeRole.Leader,
         Term = 7,
         Leader = 1,
-        HasJoined = true,
+        IsWarm = true,
         CommitIndex = 100,
         AppliedIndex = 99,
         LastLogIndex = 101,

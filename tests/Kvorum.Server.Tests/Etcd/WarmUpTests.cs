@@ -11,14 +11,14 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Server.Tests.Etcd;
 
 /// <summary>Whose calls wait for a node that has not caught up since its start, and for how long.</summary>
-public sealed class JoiningTests
+public sealed class WarmUpTests
 {
     private static readonly (string, string) Go = (ClientVersions.Header, "3.5");
     private static readonly NodeStatus Behind =
         FakeKvorum.Leading with
         {
             Role = NodeRole.Follower,
-            HasJoined = false,
+            IsWarm = false,
             HasHadLeader = true,
             KnowsLeaderCommit = true,
         };
@@ -27,7 +27,7 @@ public sealed class JoiningTests
     private readonly FakeKvorum _node = new() { Status = Behind };
 
     [Theory]
-    [InlineData("joined")]
+    [InlineData("warm")]
     [InlineData("impaired")]
     [InlineData("stream")]
     [InlineData("other client")]
@@ -36,7 +36,7 @@ public sealed class JoiningTests
     {
         _node.Status = because switch
         {
-            "joined" => Behind with { HasJoined = true, Leader = null },
+            "warm" => Behind with { IsWarm = true, Leader = null },
             "impaired" => Behind with { Impairment = Impairment.ApplyStalled, IsRefusing = true },
             "requires the missing leader" => Behind with { Leader = null },
             _ => Behind,
@@ -44,7 +44,7 @@ public sealed class JoiningTests
         using var context = FakeKvorum.Context(_node, time: _time);
         using var call = NewCall(context, deadline: null, because);
 
-        Assert.True(call.WaitForJoinAsync().IsCompletedSuccessfully);
+        Assert.True(call.WaitForWarmUpAsync().IsCompletedSuccessfully);
     }
 
     [Theory]
@@ -56,7 +56,7 @@ public sealed class JoiningTests
     {
         using var context = FakeKvorum.Context(_node, time: _time);
         using var call = NewCall(context, deadlineMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null);
-        var waiting = call.WaitForJoinAsync();
+        var waiting = call.WaitForWarmUpAsync();
 
         await AdvanceAsync(waitMs - 1);
         Assert.False(waiting.IsCompleted);
@@ -72,7 +72,7 @@ public sealed class JoiningTests
     {
         using var context = FakeKvorum.Context(_node, time: _time);
         using var call = NewCall(context, deadline: null);
-        var waiting = call.WaitForJoinAsync();
+        var waiting = call.WaitForWarmUpAsync();
 
         _node.Status = Behind with { Impairment = impairment, IsRefusing = true };
         await AdvanceAsync(1_000);
@@ -86,9 +86,9 @@ public sealed class JoiningTests
     [InlineData(true, "", true)]
     [InlineData(false, "other client", true)]
     [InlineData(false, "requires the missing leader", true)]
-    public void A_Go_renewal_is_not_told_no_leader_by_a_joining_node(bool hasJoined, string kind, bool isTold)
+    public void A_Go_renewal_is_not_told_no_leader_during_the_warm_up(bool isWarm, string kind, bool isTold)
     {
-        _node.Status = Behind with { Leader = null, HasJoined = hasJoined };
+        _node.Status = Behind with { Leader = null, IsWarm = isWarm };
         using var context = FakeKvorum.Context(_node, time: _time);
         using var call = NewCall(context, deadline: null, kind);
         var renewal = GrpcMethod.Stream<V3.LeaseKeepAliveRequest, V3.LeaseKeepAliveResponse>(
@@ -116,7 +116,7 @@ public sealed class JoiningTests
     }
 
     [Fact]
-    public async Task A_restarted_follower_of_an_idle_cluster_joins()
+    public async Task A_restarted_follower_of_an_idle_cluster_becomes_warm()
     {
         await using var cluster = new TestCluster(nodes: 3);
         await cluster.StartAllAsync();
@@ -125,7 +125,7 @@ public sealed class JoiningTests
 
         var restarted = await cluster.StartAsync(cluster.Options(follower + 1));
 
-        await Wait.UntilAsync("the follower to join", Wait.Usual, () => restarted.Context.Status.HasJoined);
+        await Wait.UntilAsync("a warm follower", Wait.Usual, () => restarted.Context.Status.IsWarm);
     }
 
     private static GrpcCall NewCall(ServerContext context, TimeSpan? deadline, string kind = "")
