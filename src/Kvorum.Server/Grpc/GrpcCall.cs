@@ -89,13 +89,13 @@ internal sealed class GrpcCall : ClientRequest
 
     /// <summary>Sends the client on if its request needs a leader, and this node is detached or warming up.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
-    public Task ReferIfDetachedAsync(bool needsLeader) =>
-        needsLeader && Referral is var (rules, method) ? rules.CheckLeaderAsync(method, this) : Task.CompletedTask;
+    public Task ReferIfDetachedAsync(bool needsLeader) => needsLeader ? CheckAsync(Moment.Request) : Task.CompletedTask;
 
-    public override Task WaitForWarmUpAsync() =>
-        Referral is not var (rules, method) || method.IsForOperators ? Task.CompletedTask
-        : HasLeader ? rules.CheckLeaderAsync(method, this)
-        : rules.WaitForWarmUpAsync(method, this);
+    public override Task WaitForWarmUpAsync() => CheckAsync(Moment.Authorization);
+
+    /// <inheritdoc cref="Referral.CheckAsync"/>
+    public Task CheckAsync(Moment moment) =>
+        Referral is var (rules, method) ? rules.CheckAsync(moment, method, this) : Task.CompletedTask;
 
     /// <summary>Ends a long-running call with an error. The first reason wins. Callable from any thread.</summary>
     public void End(GrpcException reason)

@@ -73,7 +73,7 @@ internal sealed class GrpcHost
             LiftBodyLimits(http, method.IsStreaming, _context.Gate.Limits);
             call = NewCall(http, method);
             call.Enter();
-            await (call.Referral?.Rules.CheckAsync(method, call) ?? Task.CompletedTask).ConfigureAwait(false);
+            await call.CheckAsync(Moment.Arrival).ConfigureAwait(false);
             await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, new FramePipe(http, call) { Counters = counters }).ConfigureAwait(false);
             call.Succeeded = true;

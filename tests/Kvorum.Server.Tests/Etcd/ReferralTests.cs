@@ -34,12 +34,12 @@ public sealed class ReferralTests
         var left = TimeSpan.FromSeconds(seconds);
         for (var attempt = 0; attempt < 100; attempt++)
         {
-            left -= Referral.WaitOf(left, isRepeatable: true, options);
+            left -= ReferralRules.ColdStartWaitOf(left, isRepeatable: true, options);
         }
 
         Assert.InRange(left.TotalSeconds, 0, seconds / 10.0);
-        Assert.Equal(options.RequestTimeout, Referral.WaitOf(deadline: null, isRepeatable: true, options));
-        Assert.Equal(options.RequestTimeout, 100 * Referral.WaitOf(deadline: null, isRepeatable: false, options));
+        Assert.Equal(options.RequestTimeout, ReferralRules.ColdStartWaitOf(null, isRepeatable: true, options));
+        Assert.Equal(options.RequestTimeout, 100 * ReferralRules.ColdStartWaitOf(null, isRepeatable: false, options));
     }
 
     [Theory]
@@ -95,7 +95,7 @@ public sealed class ReferralTests
         var referral = new Referral(context);
         var closing = referral.CloseIfDueAsync(call); // Its GOAWAY has a wait of its own.
 
-        var check = referral.CheckAsync(watch, call);
+        var check = referral.CheckAsync(Moment.Arrival, watch, call);
 
         Assert.Equal(waits, !check.IsCompleted);
         time.Advance(TimeSpan.FromSeconds(1));
