@@ -7,7 +7,7 @@ namespace Kvorum.Server;
 /// Diagnoses this node once a second and logs what changes. The status, the metrics and the health checks show the same
 /// report, and 'kvorum doctor' and the dashboard include it in their findings.
 /// </summary>
-internal sealed partial class SelfCheck(
+internal sealed class SelfCheck(
     ServerContext context, StatusSources sources, LiveCredentials[] ports, ILogger logger)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -15,6 +15,7 @@ internal sealed partial class SelfCheck(
     private readonly long _startedAt = context.Time.GetTimestamp();
     private readonly bool _hadMemberFile = HasMemberFile(context.Options);
     private readonly string[] _replacedData = Notes.ReplacedIn(context.Options.DataPath);
+    private readonly CgroupMemory _cgroup = CgroupMemory.Read("/");
     private readonly GrowthTrend _data = new();
     private readonly GrowthTrend _disk = new();
 
@@ -76,6 +77,7 @@ internal sealed partial class SelfCheck(
             .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
         string[] replaced = [.. _replacedData.Where(Directory.Exists).Select(path => Path.GetFileName(path))];
         var notes = Notes.OfOneNode(own, context.Options, replaced)
+            .Concat(Notes.OfMemory(own.Name, _cgroup, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes))
             .Select(note => note with { ToDo = OptionNames.For(context.Options, note.ToDo) });
         return _forecasts with
         {
@@ -120,13 +122,13 @@ internal sealed partial class SelfCheck(
         var current = problems.DistinctBy(problem => problem.Key).ToDictionary(problem => problem.Key);
         foreach (var (_, problem) in _logged.Where(entry => !current.ContainsKey(entry.Key)))
         {
-            LogResolved(logger, problem.Code, problem.Nodes.Count > 0 ? problem.Nodes[0] : "the cluster");
+            logger.ProblemEnded(problem.Code, problem.Nodes.Count > 0 ? problem.Nodes[0] : "the cluster");
         }
 
         foreach (var (_, problem) in current.Where(entry => !_logged.ContainsKey(entry.Key)))
         {
             var level = problem.Severity is Severity.Broken ? LogLevel.Error : LogLevel.Warning;
-            LogProblem(logger, level, problem.Code, problem.What, problem.ToDo);
+            logger.ProblemBegan(level, problem.Code, problem.What, problem.ToDo);
         }
 
         _logged = current;
@@ -137,18 +139,9 @@ internal sealed partial class SelfCheck(
         foreach (var note in notes.ExceptBy(_loggedNotes.Select(logged => logged.Code), note => note.Code))
         {
             var toDo = OptionNames.For(context.Options, note.ToDo);
-            LogNote(logger, note.Code, note.What, toDo);
+            logger.NoteGiven(note.Code, note.What, toDo);
         }
 
         _loggedNotes = notes;
     }
-
-    [LoggerMessage(EventId = 2860, Message = "Problem {Code}: {What} {ToDo}")]
-    private static partial void LogProblem(ILogger logger, LogLevel level, string code, string what, string toDo);
-
-    [LoggerMessage(2861, LogLevel.Information, "Problem {Code} of {Node} has ended.")]
-    private static partial void LogResolved(ILogger logger, string code, string node);
-
-    [LoggerMessage(2863, LogLevel.Information, "Note {Code}: {What} {ToDo}")]
-    private static partial void LogNote(ILogger logger, string code, string what, string toDo);
 }
