@@ -251,11 +251,11 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         var replaced = CancellationToken.None;
         var mayStream = true;
         options = options with { OnData = options.OnData ?? (static () => { }) };
-        while (true)
+        for (var keysMax = options.FirstPageKeysMax ?? ScanPageMax; ; keysMax = ScanPageMax)
         {
             // Request the page without the total key count. A node has a lower response size limit for the pages of a
             // scan, but applies it only to requests that skip the count.
-            var uncounted = options with { Limit = Math.Min(left, ScanPageMax), SkipsCount = true };
+            var uncounted = options with { Limit = Math.Min(left, keysMax), SkipsCount = true };
             var page = await ListAsync(range, uncounted, cancel).ConfigureAwait(false);
             var needsCount = page.HasMore && !options.SkipsCount;
             var consistency = ReadConsistency.AtLeast(page.Revision);

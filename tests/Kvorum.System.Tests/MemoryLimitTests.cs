@@ -20,6 +20,27 @@ public sealed class MemoryLimitTests
         ? new MatrixTheoryData<int, string, int>([256, 1024], ["memory", "rocksdb"], [10, 100_000, LargestValue])
         : new TheoryData<int, string, int> { { 256, "memory", LargestValue } };
 
+    /// <summary>The limit stands for the room that a full node leaves in its container.</summary>
+    [Fact]
+    public async Task A_command_lists_large_values_in_less_memory_than_a_full_page_takes()
+    {
+        using var cluster = Cluster.Start(1);
+        var node = await cluster.LeaderAsync();
+        using var client = ClientOf(cluster);
+        for (var i = 0; i < 20; i++)
+        {
+            await client.PutAsync($"k{i:00}", new string('v', MiB), cancel: Cancel);
+        }
+
+        using var get = KvorumProcess.Start(
+            KvorumProcess.Binary, ["get", "k", "--prefix", "--limit=19", $"--endpoints={node.ClientUrl}"], Limit(40));
+
+        Assert.True(await get.WaitForExitAsync(Wait.Usual) == 0, get.Errors);
+        Assert.Equal(
+            Enumerable.Range(0, 19).Select(i => $"k{i:00}"), get.Output.Split('\n')[1..].Select(row => row[..3]));
+        Assert.StartsWith("19 of 20 keys", get.Errors, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_log_larger_than_memory_is_replayed()
     {

@@ -52,6 +52,9 @@ public sealed record ListOptions : ReadOptions
 
     /// <summary>Omits keys that were created after this revision; null for no limit.</summary>
     public long? CreateRevisionMax { get; init; }
+
+    /// <summary>The most keys in the first page of a scan; null for as many as in any other.</summary>
+    internal int? FirstPageKeysMax { get; init; }
 }
 
 /// <summary>The field by which keys are sorted.</summary>

@@ -38,6 +38,7 @@ internal static class GetCommand
                 Consistency = parsed.GetValue(local) ? ReadConsistency.Local : ReadConsistency.Linearizable,
                 Limit = parsed.GetValue(limit),
                 IsKeysOnly = parsed.GetValue(keysOnly),
+                FirstPageKeysMax = parsed.GetValue(keysOnly) ? null : KeyList.FirstPageKeysMax,
             };
             if (!isPrefix && (options.Limit is not null || options.IsKeysOnly))
             {

@@ -17,6 +17,12 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
     /// </summary>
     private const int PendingBytesMax = 64 << 10;
 
+    /// <summary>
+    /// A full first page takes 32 MiB, received and decoded, whereas the rest arrives in small chunks. A container of
+    /// up to 512 MiB may lack that room beside a node. Elsewhere, a full page saves round trips.
+    /// </summary>
+    public static int? FirstPageKeysMax => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes <= 384 << 20 ? 2 : null;
+
     /// <param name="isAsciiOnly">
     /// Whether to escape non-ASCII characters. PowerShell before 7.4 decodes redirected output with the console's code
     /// page, which corrupts such characters.
