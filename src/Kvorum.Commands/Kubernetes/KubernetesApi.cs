@@ -47,6 +47,16 @@ internal sealed class KubernetesApi : IDisposable
         };
     }
 
+    /// <summary>
+    /// Describes a refused request. If the test of a patch fails, as when another rollout pod was first, Kubernetes
+    /// reports only "an error in our request".
+    /// </summary>
+    public static HttpRequestException Failure(HttpMethod method, string path, HttpStatusCode status, string message) =>
+        new(method == HttpMethod.Patch && status is HttpStatusCode.UnprocessableEntity
+            && message.Contains("an error in our request", StringComparison.Ordinal)
+                ? "The StatefulSet has changed since it was read."
+                : $"{method} {path} returned {(int)status}: {message}");
+
     public Task<JsonNode?> GetStatefulSetAsync(string name, CancellationToken cancel) =>
         SendAsync(HttpMethod.Get, StatefulSetPath(name), body: null, cancel);
 
@@ -147,7 +157,6 @@ internal sealed class KubernetesApi : IDisposable
             : null;
         return response.StatusCode is HttpStatusCode.NotFound ? null
             : response.IsSuccessStatusCode ? document
-            : throw new HttpRequestException(
-                $"{method} {path} returned {(int)response.StatusCode}: {document?["message"]?.ToString() ?? text}");
+            : throw Failure(method, path, response.StatusCode, document?["message"]?.ToString() ?? text);
     }
 }

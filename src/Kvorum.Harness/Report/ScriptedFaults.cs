@@ -21,10 +21,10 @@ internal sealed record FaultScripts(string? Partition, string? Reconnect, string
 /// </summary>
 internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) : IFaultDriver
 {
-    /// <summary>A script's time limit. It is generous because containers start and stop slowly.</summary>
-    private static readonly TimeSpan ScriptMax = TimeSpan.FromSeconds(60);
-
     private bool _isPartitioned;
+
+    /// <summary>A script's time limit. It is generous because containers start and stop slowly.</summary>
+    public TimeSpan ScriptMax { get; init; } = TimeSpan.FromSeconds(60);
 
     public string Description
     {
@@ -78,7 +78,7 @@ internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) 
         : StartAsync(nodes, cancel);
 
     /// <exception cref="CommandFailedException">The script failed, so further results would be meaningless.</exception>
-    private static async Task RunAsync(string script, IEnumerable<string> arguments, CancellationToken cancel)
+    private async Task RunAsync(string script, IEnumerable<string> arguments, CancellationToken cancel)
     {
         // Use a shell, so that a command line such as "podman exec lab ./partition.sh" works too.
         var start = OperatingSystem.IsWindows()
@@ -103,11 +103,10 @@ internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) 
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {
+            var state = process.HasExited ? "it has ended, but a child process keeps its output open" : "still running";
             process.Kill(entireProcessTree: true);
             throw new CommandFailedException(
-                ExitCode.Failed,
-                $"{script} {Quoted(arguments)}: still running after {ScriptMax.TotalSeconds} s. Its child processes "
-                + "must not keep its output open.");
+                ExitCode.Failed, $"{script} {Quoted(arguments)}: {state} after {ScriptMax.TotalSeconds} s.");
         }
     }
 

@@ -8,6 +8,19 @@ namespace Kvorum.Commands.Tests.Lab;
 public sealed class ReportPartsTests
 {
     [Fact]
+    public async Task A_slow_script_is_not_blamed_on_its_child_processes()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no 'sleep'.");
+
+        // The other driver is not used for a fault that has a script.
+        var faults = new ScriptedFaults(new(null, null, "sleep", null), null!) { ScriptMax = TimeSpan.Zero };
+        var error = await Assert.ThrowsAsync<CommandFailedException>(
+            () => faults.StopAsync(["600"], TestContext.Current.CancellationToken));
+
+        Assert.Equal("sleep \"600\": still running after 0 s.", error.Message);
+    }
+
+    [Fact]
     public void A_history_in_which_all_is_right_meets_every_expectation()
     {
         TestWrite[] writes =
