@@ -77,6 +77,29 @@ public sealed class AddressRaceTests : IDisposable
         Assert.Null(await ConnectAsync(true, Unreachable, Refusing));
     }
 
+    [Theory]
+    [InlineData("::1 ::2 ::3 127.0.0.1 127.0.0.2", "::1 127.0.0.1 ::2 127.0.0.2 ::3")]
+    [InlineData("127.0.0.2 127.0.0.1 127.0.0.3 ::1", "127.0.0.2 ::1 127.0.0.1 127.0.0.3")]
+    public void The_families_alternate_beginning_with_the_resolvers_first(string resolved, string tried)
+    {
+        Assert.SkipUnless(Socket.OSSupportsIPv6, "Needs IPv6.");
+
+        var targets = AddressRace.TargetsOf(resolved.Split(' ').Select(IPAddress.Parse), _port);
+
+        Assert.Equal(tried, string.Join(' ', targets.Select(target => target.Address)));
+    }
+
+    [Fact]
+    public async Task The_error_is_that_of_the_resolvers_last_address_although_it_is_tried_earlier()
+    {
+        var refusing = Refusing.MapToIPv6();
+
+        var failure = await Assert.ThrowsAsync<SocketException>(
+            () => ConnectAsync(false, refusing, refusing, Unreachable));
+
+        Assert.Equal(SocketError.NetworkUnreachable, failure.SocketErrorCode);
+    }
+
     [Fact]
     public async Task Cancellation_and_the_timeout_end_every_attempt()
     {

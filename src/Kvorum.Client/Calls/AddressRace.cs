@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Connects to whichever of a name's addresses accepts first (RFC 8305 §5). Attempts start in the resolver's order,
-/// each after <see cref="Delay"/> or as soon as another fails, and the earlier ones continue.
+/// Connects to whichever of a name's addresses accepts first (RFC 8305 §5). Each attempt starts after
+/// <see cref="Delay"/> or as soon as another fails, and the earlier ones continue.
 /// </summary>
 /// <remarks>
 /// .NET waits for each address in turn. On Windows, <c>localhost</c> is <c>::1</c> first, where a closed port refuses
@@ -27,9 +27,10 @@ internal static class AddressRace
     }
 
     /// <exception cref="SocketException">No address accepts. As in .NET, the error is the last address's.</exception>
-    public static async Task<Socket> ConnectAsync(IEnumerable<IPAddress> addresses, int port, CancellationToken cancel)
+    public static async Task<Socket> ConnectAsync(IPAddress[] addresses, int port, CancellationToken cancel)
     {
         var waiting = TargetsOf(addresses, port);
+        var lastAddress = addresses.LastOrDefault(IsSupported);
         using var race = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         List<Task<Socket>> running = [];
         Task<Socket>? last = null;
@@ -40,8 +41,9 @@ internal static class AddressRace
                 cancel.ThrowIfCancellationRequested();
                 if (waiting.Count > 0)
                 {
-                    last = AttemptAsync(waiting.Dequeue(), race.Token);
-                    running.Add(last);
+                    var target = waiting.Dequeue();
+                    running.Add(AttemptAsync(target, race.Token));
+                    last = target.Address.Equals(lastAddress) ? running[^1] : last;
                 }
 
                 var pause = Task.Delay(waiting.Count > 0 ? Delay : Timeout.InfiniteTimeSpan, race.Token);
@@ -108,9 +110,19 @@ internal static class AddressRace
         }
     }
 
-    private static Queue<IPEndPoint> TargetsOf(IEnumerable<IPAddress> addresses, int port) => new(addresses
-        .Where(address => Socket.OSSupportsIPv6 || address.AddressFamily is AddressFamily.InterNetwork)
-        .Select(address => new IPEndPoint(address, port)));
+    /// <summary>
+    /// The order of the attempts: the resolver's, but with IPv6 and IPv4 in turn, so that the addresses of a silent
+    /// family cannot use up the timeout (RFC 8305 §4).
+    /// </summary>
+    public static Queue<IPEndPoint> TargetsOf(IEnumerable<IPAddress> addresses, int port) => new(addresses
+        .Where(IsSupported)
+        .GroupBy(address => address.AddressFamily)
+        .SelectMany(family => family.Select((address, turn) => (Address: address, Turn: turn)))
+        .OrderBy(target => target.Turn)
+        .Select(target => new IPEndPoint(target.Address, port)));
+
+    private static bool IsSupported(IPAddress address) =>
+        Socket.OSSupportsIPv6 || address.AddressFamily is AddressFamily.InterNetwork;
 
     private static async Task<Socket> AttemptAsync(IPEndPoint target, CancellationToken cancel)
     {
