@@ -13,6 +13,10 @@ internal abstract class ClusterConfiguration : ConfigurationProvider, IDisposabl
 
     private readonly KvorumClientOptions _options;
     private readonly CancellationTokenSource _stop = new();
+
+    /// <summary>Null after a required load has failed, until the next load.</summary>
+    private KvorumClient? _client;
+
     private Task? _following;
     private bool _hasLoaded;
 
@@ -20,7 +24,7 @@ internal abstract class ClusterConfiguration : ConfigurationProvider, IDisposabl
     {
         _options = options.Loggers is NullLoggerFactory ? options with { Loggers = new StartupLog() } : options;
         Source = source;
-        Client = new KvorumClient(_options);
+        _client = new KvorumClient(_options);
         IsOptional = isOptional;
         Logger = _options.Loggers.CreateLogger("Kvorum.Client");
     }
@@ -28,7 +32,7 @@ internal abstract class ClusterConfiguration : ConfigurationProvider, IDisposabl
     /// <summary>The key, or the prefix with its slash.</summary>
     protected string Source { get; }
 
-    protected KvorumClient Client { get; }
+    protected KvorumClient Client => _client ??= new KvorumClient(_options);
 
     protected bool IsOptional { get; }
 
@@ -53,7 +57,7 @@ internal abstract class ClusterConfiguration : ConfigurationProvider, IDisposabl
     public void Dispose()
     {
         _stop.Cancel();
-        Client.Dispose();
+        _client?.Dispose();
     }
 
     public override string ToString() => $"Kvorum '{Source}' at {Endpoints}";
@@ -102,8 +106,9 @@ internal abstract class ClusterConfiguration : ConfigurationProvider, IDisposabl
     /// <returns>Whether any setting has changed.</returns>
     protected bool Replace(IDictionary<string, string?> data)
     {
-        if (data.Count == Data.Count && data.All(setting =>
-            Data.TryGetValue(setting.Key, out var before) && before == setting.Value))
+        // Lookups ignore case, but a name's spelling reaches the application, as in the keys of a bound dictionary.
+        if (Data.Keys.ToHashSet(StringComparer.Ordinal).SetEquals(data.Keys)
+            && data.All(setting => Data[setting.Key] == setting.Value))
         {
             return false;
         }
@@ -142,6 +147,15 @@ internal abstract class ClusterConfiguration : ConfigurationProvider, IDisposabl
                 + $"load them later. {e.Message} If the cluster is healthy, raise the client's Timeout: under a small "
                 + "CPU limit, a new process can spend all of it preparing its first call.",
                 e);
+        }
+        finally
+        {
+            if (isRequired && !_hasLoaded)
+            {
+                // The builder drops a provider that fails to load, without disposing it.
+                _client?.Dispose();
+                _client = null;
+            }
         }
 
         _following ??= FollowUntilDisposedAsync();

@@ -20,7 +20,6 @@ internal sealed class ClusterDocument(KvorumClientOptions options, string key, b
         var found = page.Items is [var only] ? only : null;
         if (isRequired && ProblemOf(found) is { } problem)
         {
-            Dispose(); // The builder drops a provider that fails to load.
             throw new InvalidOperationException(
                 $"Settings '{Source}' at {Endpoints}: expected a JSON object, but {problem}. Write one to the key, or "
                 + "pass optional: true to start without it.");

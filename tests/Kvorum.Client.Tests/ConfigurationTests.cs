@@ -28,6 +28,46 @@ public sealed class ConfigurationTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task A_key_that_is_renamed_only_in_case_is_applied()
+    {
+        await _client.PutAsync("cased/x-id", "1");
+        using var settings = new ConfigurationManager();
+        settings.AddKvorum(_client.Options, "cased");
+
+        await _client.CommitAsync(new Transaction().Then(Step.Put("cased/X-Id", "1"), Step.Delete("cased/x-id")));
+
+        await Wait.UntilAsync("the new name", Wait.Usual, () => settings.GetChildren().Single().Key == "X-Id");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_required_source_that_fails_to_load_closes_its_connection_and_can_load_later(bool isDocument)
+    {
+        var key = $"unloaded/{Guid.NewGuid()}";
+        await _client.CommitAsync(new Transaction().Then(Step.Put(key, """{"A":"1"}"""), Step.Put($"{key}/A", "1")));
+        using var link = new FrozenLink(nodes.Cluster.Nodes[0].ClientUrl);
+        var options = new KvorumClientOptions
+        {
+            Endpoints = [link.Url],
+            Timeout = TimeSpan.FromSeconds(3),
+            PingInterval = TimeSpan.FromHours(1), // So that only disposal closes the connection.
+        };
+        var builder = new ConfigurationBuilder();
+        var provider = (isDocument ? builder.AddKvorumJson(options, key) : builder.AddKvorum(options, key))
+            .Sources[0].Build(builder);
+        using var disposal = (IDisposable)provider;
+        link.Freeze();
+
+        Assert.Throws<InvalidOperationException>(provider.Load);
+
+        link.Thaw();
+        await Wait.UntilAsync("the closed connection", Wait.Usual, () => link is { Accepted: > 0, Connections: 0 });
+        provider.Load();
+        Assert.True(provider.TryGet("A", out _));
+    }
+
+    [Fact]
     public async Task A_callback_that_throws_does_not_keep_later_changes_away()
     {
         await _client.PutAsync("touchy/A", "1");

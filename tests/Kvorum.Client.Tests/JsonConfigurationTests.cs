@@ -20,6 +20,7 @@ public sealed class JsonConfigurationTests(ClusterFixture nodes) : IDisposable
     [InlineData("\uFEFF{ // comment\r\n \"A\": \"ü\", /* more */ \"B\": [1,], }", "utf-8")]
     [InlineData("\uFEFF{\"A\":\"ü\"}", "utf-16")]
     [InlineData("{\"A\":\"ü\"}", "latin1")]
+    [InlineData("""{"A":{"B":1},"a":{"C":2}}""", "utf-8")]
     public async Task A_document_gives_the_same_settings_as_a_file(string document, string encoding)
     {
         using var folder = new TemporaryDirectory();
@@ -91,6 +92,19 @@ public sealed class JsonConfigurationTests(ClusterFixture nodes) : IDisposable
         await _client.PutAsync(_key, "{}");
         await Wait.UntilAsync("the reload", Wait.Usual, () => reloaded.HasChanged);
         Assert.Null(settings["A"]);
+    }
+
+    [Fact]
+    public async Task A_change_only_in_the_case_of_a_name_is_applied()
+    {
+        await _client.PutAsync(_key, """{"Headers":{"x-id":"1"}}""");
+        using var settings = Load();
+        var reloaded = settings.GetReloadToken();
+
+        await _client.PutAsync(_key, """{"Headers":{"X-Id":"1"}}""");
+
+        await Wait.UntilAsync("the reload", Wait.Usual, () => reloaded.HasChanged);
+        Assert.Equal("X-Id", Assert.Single(settings.GetSection("Headers").GetChildren()).Key);
     }
 
     [Fact]
