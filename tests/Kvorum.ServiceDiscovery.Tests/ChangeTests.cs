@@ -5,14 +5,16 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Kvorum.ServiceDiscovery.Tests;
 
-/// <summary>How a caller's list follows the registry.</summary>
-public sealed class ChangeTests(SharedNode node)
+/// <summary>
+/// How a caller's list follows the registry. The class has a node of its own, where no other test takes its addresses.
+/// </summary>
+public sealed class ChangeTests(SharedNode node) : IClassFixture<SharedNode>
 {
     private readonly KvorumClient _client = node.Client;
     private readonly string _name = SharedNode.NewName();
     private readonly string _marker = SharedNode.NewName();
     private readonly FakeTimeProvider _clock = new();
-    private int _markers;
+    private int _markers = 1_000; // Ports that no other entry has.
 
     private string Query => $"http://{_name}";
 
@@ -71,6 +73,83 @@ public sealed class ChangeTests(SharedNode node)
         await CatchUpAsync(caller);
 
         Assert.Equal([Entries.Url(2)], await caller.ResolveAsync(Query));
+    }
+
+    [Theory]
+    [InlineData("billing-NAME", """{"Addr":"127.0.0.1:1"}""")]
+    [InlineData("billing-NAME", """{"Addr":"other:2","Urls":["http://other:2","https://127.0.0.1:1"]}""")]
+    [InlineData("_grpc.billing-NAME", """{"Addr":"127.0.0.1:1"}""")]
+    public async Task A_kept_address_is_dropped_for_good_when_another_service_takes_it(string other, string entry)
+    {
+        var key = $"services/{other.Replace("NAME", _name)}/a";
+        await Task.WhenAll(_client.AddAsync(_name, 1), _client.AddAsync(_name, 2));
+        await using var caller = await CallerAsync();
+        await CatchUpAsync(caller);
+        await _client.DeleteAsync(KeyRange.Prefix($"services/{_name}/"));
+        await caller.LogsAsync("has no entry left");
+
+        await _client.PutAsync(key, entry);
+        await caller.ResolvesAsync(Query, Entries.Url(2));
+        await _client.DeleteAsync(key);
+        _clock.Advance(TimeSpan.FromMinutes(1));
+        await CatchUpAsync(caller);
+
+        Assert.Equal([Entries.Url(2)], await caller.ResolveAsync(Query));
+    }
+
+    [Fact]
+    public async Task An_address_that_was_taken_before_the_last_entry_went_is_not_kept()
+    {
+        var other = SharedNode.NewName();
+        await Task.WhenAll(_client.AddAsync(_name, 1), _client.AddAsync(_name, 2));
+        await using var caller = await CallerAsync();
+        await CatchUpAsync(caller);
+
+        await _client.CommitAsync(new Transaction().Then(
+            Step.Delete($"services/{_name}/1"), Step.Put($"services/{other}/1", Entries.Of(1))));
+        await caller.ResolvesAsync(Query, Entries.Url(2));
+        await _client.RemoveAsync(_name, 2);
+        await CatchUpAsync(caller);
+
+        Assert.Equal([Entries.Url(2)], await caller.ResolveAsync(Query));
+    }
+
+    [Fact]
+    public async Task A_named_endpoint_loses_its_address_to_another_service_but_not_to_its_own()
+    {
+        var endpoint = $"_grpc.{_name}";
+        await Task.WhenAll(_client.AddAsync(endpoint, 1), _client.AddAsync(endpoint, 2));
+        await using var caller = await CallerAsync();
+        await CatchUpAsync(caller);
+        await _client.DeleteAsync(KeyRange.Prefix($"services/{endpoint}/"));
+        await caller.LogsAsync("has no entry left");
+
+        await _client.AddAsync(_name, 1);
+        await _client.AddAsync(SharedNode.NewName(), 2);
+
+        await caller.ResolvesAsync($"http://{endpoint}", Entries.Url(1));
+    }
+
+    [Fact]
+    public async Task Names_that_shared_an_address_go_and_return_one_by_one_without_dropping_it()
+    {
+        string[] others = [SharedNode.NewName(), SharedNode.NewName()];
+        await Task.WhenAll(_client.AddAsync(others[0], 1), _client.AddAsync(_name, 1));
+        await using var caller = await CallerAsync();
+        await CatchUpAsync(caller);
+        await _client.AddAsync(others[1], 1);
+        await CatchUpAsync(caller);
+
+        foreach (var name in (string[])[others[1], _name, others[0]])
+        {
+            await _client.RemoveAsync(name, 1);
+            await CatchUpAsync(caller);
+        }
+
+        await Task.WhenAll(others.Select(name => _client.AddAsync(name, 1)));
+        await CatchUpAsync(caller);
+
+        Assert.Equal([Entries.Url(1)], await caller.ResolveAsync(Query));
     }
 
     [Fact]

@@ -10,6 +10,9 @@ internal sealed record ServiceUrl(string? Scheme, string Host, int Port)
 {
     public string Authority => FormattableString.Invariant($"{Host}:{Port}");
 
+    /// <summary>What identifies a listener, whichever scheme an entry gives it.</summary>
+    public (string Host, int Port) Listener => (Host, Port);
+
     public bool IsLoopback => Host == "localhost" || Host.EndsWith(".localhost", StringComparison.Ordinal)
         || (IPAddress.TryParse(Host, out var address) && IPAddress.IsLoopback(address));
 

@@ -43,7 +43,7 @@ internal sealed class HealthGate(HealthCheckService? checks, string tag, TimePro
         {
             await Task.Delay(checks is null ? Timeout.InfiniteTimeSpan : Interval, time, stop).ConfigureAwait(false);
             var problem = await FindProblemAsync(stop).ConfigureAwait(false);
-            if (problem is null == isHealthy)
+            if ((problem is null) == isHealthy)
             {
                 return problem;
             }

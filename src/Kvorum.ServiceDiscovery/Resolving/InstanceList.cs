@@ -3,7 +3,8 @@ namespace Kvorum.Client;
 /// <summary>
 /// The addresses in use for one name: the registered ones or, for a while after the last entry has gone, those that
 /// went last. A watch cannot tell an expiry from a withdrawal, and instances that lose the cluster together still
-/// serve.
+/// serve. A removed address is dropped once a service registers it that did not share it before, because it then
+/// belongs to another process.
 /// </summary>
 internal sealed class InstanceList(TimeProvider time)
 {
@@ -17,16 +18,26 @@ internal sealed class InstanceList(TimeProvider time)
     private readonly List<(ServiceUrl Url, long At)> _removed = [];
     private ServiceUrl[] _registered = [];
 
+    /// <summary>
+    /// For each registered or removed address, the services that had it while it was registered here. One process can
+    /// have several names, which expire and return one by one.
+    /// </summary>
+    private Dictionary<(string Host, int Port), string[]> _sharers = [];
+
     public IReadOnlyList<ServiceUrl> Urls { get; private set; } = [];
 
     /// <summary>Whether <see cref="Urls"/> holds addresses that are no longer registered.</summary>
     public bool IsKept => _registered.Length == 0 && Urls.Count > 0;
 
+    /// <summary>The addresses that are registered, or are removed and may still be used.</summary>
+    public IEnumerable<(string Host, int Port)> Listeners => _sharers.Keys;
+
     /// <summary>
     /// Takes the addresses that are registered now. Call it periodically too, so that kept ones expire.
     /// </summary>
+    /// <param name="holders">The services that have each address now, listed or not.</param>
     /// <returns>Whether <see cref="Urls"/> has changed.</returns>
-    public bool Update(IEnumerable<ServiceUrl> registered)
+    public bool Update(IEnumerable<ServiceUrl> registered, ILookup<(string Host, int Port), string> holders)
     {
         var now = time.GetTimestamp();
         var before = _registered;
@@ -46,9 +57,23 @@ internal sealed class InstanceList(TimeProvider time)
             _removed.RemoveAll(removal => time.GetElapsedTime(removal.At, now) >= KeptMax);
         }
 
+        DropTakenAddresses(holders);
         ServiceUrl[] urls = _registered.Length > 0 ? _registered : [.. _removed.Select(removal => removal.Url)];
         var hasChanged = !urls.ToHashSet().SetEquals(Urls);
         Urls = hasChanged ? urls : Urls;
         return hasChanged;
+    }
+
+    private void DropTakenAddresses(ILookup<(string Host, int Port), string> holders)
+    {
+        var before = _sharers;
+        _sharers = _registered.Select(url => url.Listener).Distinct().ToDictionary(
+            listener => listener,
+            listener => holders[listener].Union(before.GetValueOrDefault(listener) ?? []).ToArray());
+        _removed.RemoveAll(removal => holders[removal.Url.Listener].Except(before[removal.Url.Listener]).Any());
+        foreach (var (url, _) in _removed)
+        {
+            _sharers.TryAdd(url.Listener, before[url.Listener]);
+        }
     }
 }

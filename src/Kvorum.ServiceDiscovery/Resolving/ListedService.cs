@@ -33,9 +33,21 @@ internal sealed class ListedService(Registry registry, string listedName, string
         }
     }
 
+    /// <summary>Whether the service uses one of these addresses, or may still come to keep it.</summary>
+    public bool Overlaps(HashSet<(string Host, int Port)> listeners)
+    {
+        lock (_lock)
+        {
+            return _lists.Values.Any(list => listeners.Overlaps(list.Listeners));
+        }
+    }
+
     /// <summary>Takes all entries of one revision. Calls must not overlap.</summary>
     /// <param name="entries">Each with its name, and with its key as <c>NAME/ID</c>.</param>
-    public void Update(IEnumerable<(string Name, string Key, ServiceEntry Entry)> entries)
+    /// <param name="holders">The services that have each address, listed or not.</param>
+    public void Update(
+        IEnumerable<(string Name, string Key, ServiceEntry Entry)> entries,
+        ILookup<(string Host, int Port), string> holders)
     {
         var reported = _malformed;
         _malformed = [.. entries.Select(one => (one.Key, one.Entry.Problem)).Where(one => one.Problem is not null)];
@@ -51,7 +63,7 @@ internal sealed class ListedService(Registry registry, string listedName, string
             var hasChanged = false;
             foreach (var name in _lists.Keys.Union(registered.Select(urls => urls.Key)).ToList())
             {
-                hasChanged |= UpdateList(name, registered[name]);
+                hasChanged |= UpdateList(name, registered[name], holders);
             }
 
             if (hasChanged)
@@ -87,11 +99,12 @@ internal sealed class ListedService(Registry registry, string listedName, string
         }
     }
 
-    private bool UpdateList(string name, IEnumerable<ServiceUrl> registered)
+    private bool UpdateList(
+        string name, IEnumerable<ServiceUrl> registered, ILookup<(string Host, int Port), string> holders)
     {
         var list = _lists.GetValueOrDefault(name) ?? new InstanceList(registry.Time);
         var wasKept = list.IsKept;
-        var hasChanged = list.Update(registered);
+        var hasChanged = list.Update(registered, holders);
         if (list.IsKept && !wasKept)
         {
             registry.Logger.LastAddressesKept(Log.Quote(name), InstanceList.KeptMax.TotalMinutes);

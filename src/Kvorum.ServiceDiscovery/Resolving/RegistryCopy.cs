@@ -88,6 +88,7 @@ internal sealed class RegistryCopy(Registry registry, string folder, string keyP
         {
             // Take all pending changes first, so that a burst costs one pass over the entries.
             var affected = new HashSet<ListedService>();
+            var written = new HashSet<(string Host, int Port)>();
             while (next.IsCompleted && await next.ConfigureAwait(false))
             {
                 if (Find(NameOf(_keyStart + changes.Current.Key)) is { } service)
@@ -95,9 +96,16 @@ internal sealed class RegistryCopy(Registry registry, string folder, string keyP
                     affected.Add(service);
                 }
 
+                if (!changes.Current.IsRemoved)
+                {
+                    written.UnionWith(changes.Current.Value.Urls.Select(url => url.Listener));
+                }
+
                 next = changes.MoveNextAsync().AsTask();
             }
 
+            // An entry of any name also affects the services whose address it takes or shares.
+            affected.UnionWith(Services.Values.Where(service => service.Overlaps(written)));
             stop.ThrowIfCancellationRequested();
             ObjectDisposedException.ThrowIf(next is { IsCompletedSuccessfully: true, Result: false }, entries);
             if (due.IsCompleted)
@@ -120,16 +128,17 @@ internal sealed class RegistryCopy(Registry registry, string folder, string keyP
             return;
         }
 
-        var found = (
+        var all = (
             from entry in entries
             let key = _keyStart + entry.Key
-            let name = NameOf(key)
-            let service = Find(name)
-            where service is not null && services.Contains(service)
-            select (Service: service, Entry: (name, key, entry.Value))).ToLookup(one => one.Service, one => one.Entry);
+            select (Name: NameOf(key), Key: key, Entry: entry.Value)).ToList();
+        var found = all.ToLookup(one => Find(one.Name));
+        var holders = all.Where(one => one.Name != "")
+            .SelectMany(one => one.Entry.Urls, (one, url) => (url.Listener, one.Name))
+            .ToLookup(one => one.Listener, one => ServiceNames.ServiceOf(one.Name) ?? one.Name);
         foreach (var service in services)
         {
-            service.Update(found[service]);
+            service.Update(found[service], holders);
         }
     }
 
