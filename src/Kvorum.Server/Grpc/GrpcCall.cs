@@ -62,6 +62,9 @@ internal sealed class GrpcCall : ClientRequest
     /// <summary>Whether the caller is Kvorum's client, the only one that asks for hints.</summary>
     public bool IsKvorumClient => Metadata(KvorumMetadata.Hints) is not null;
 
+    /// <inheritdoc cref="MemberDirectory.IsDialledBy"/>
+    public bool IsAddressedHere => _context.Members.IsDialledBy(Http.Request);
+
     /// <summary>The timeout that the client sent; null if it set none.</summary>
     public TimeSpan? ClientTimeout => _timeout;
 

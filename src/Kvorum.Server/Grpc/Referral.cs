@@ -22,11 +22,15 @@ internal sealed class Referral(ServerContext context)
     public Task CheckAsync(Moment moment, GrpcMethod method, GrpcCall call) =>
         Gate is { Status.IsWarm: true, IsSuspended: false } ? Task.CompletedTask : FollowAsync(moment, method, call);
 
-    /// <summary>Asks the client for a new connection, if this node cannot serve and that is due.</summary>
+    /// <summary>
+    /// Asks the client for a new connection, if this node cannot serve and that is due. A client that has dialled this
+    /// very member would only return here.
+    /// </summary>
     public Task CloseIfDueAsync(GrpcCall call)
     {
         var hasTime = call.ClientTimeLeft is not { } left || left >= 2 * GoAwayTime;
-        return NodeFacts.Of(Gate).CannotServe && hasTime && _connections.TryClose(call.Memory.Connection)
+        var isUseful = NodeFacts.Of(Gate).CannotServe && hasTime && !call.IsAddressedHere;
+        return isUseful && _connections.TryClose(call.Memory.Connection)
             ? Task.Delay(GoAwayTime, context.Time)
             : Task.CompletedTask;
     }

@@ -14,7 +14,10 @@ internal static class CallerUrls
 
     /// <summary>Whether the URLs are equal, or differ only in their name for the loopback address.</summary>
     public static bool AreSame(Uri first, Uri second) =>
-        first.Scheme == second.Scheme && first.Port == second.Port && HostOf(first) == HostOf(second);
+        first.Scheme == second.Scheme && first.Port == second.Port && HaveSameHost(first, second);
+
+    /// <summary>Whether the hosts are equal, or are both names for the loopback address.</summary>
+    public static bool HaveSameHost(Uri first, Uri second) => HostOf(first) == HostOf(second);
 
     /// <summary>
     /// Chooses which of another member's URLs a client should use: the URL that is on the same network as the URL at

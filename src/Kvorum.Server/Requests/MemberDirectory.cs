@@ -53,7 +53,7 @@ internal sealed class MemberDirectory(
     /// </summary>
     public string? ReachableUrlOf(ulong node, HttpRequest request)
     {
-        if (!Uri.TryCreate($"{request.Scheme}://{request.Headers.Host}", UriKind.Absolute, out var used))
+        if (UrlOf(request) is not { } used)
         {
             return null;
         }
@@ -72,6 +72,16 @@ internal sealed class MemberDirectory(
             ? Array.Find(own, url => CallerUrls.AreSame(url, used))
             : CallerUrls.Counterpart(used, own, CallerUrls.Parse(ClientUrlsOf(node)));
         return url is null ? null : MemberUrl.Stored(url);
+    }
+
+    /// <summary>Whether the request's address leads to this member alone, so that a new connection would too.</summary>
+    public bool IsDialledBy(HttpRequest request)
+    {
+        var connection = request.HttpContext.Connection;
+        var local = connection.LocalIpAddress is { } address ? new IPEndPoint(address, connection.LocalPort) : null;
+        var self = new MemberAddress(Self.Node, Self.Name, PeerUrlOf(Self.Node)?.AbsoluteUri ?? "", OwnClientUrls());
+        return UrlOf(request) is { } dialled
+            && DialledAddress.IsOwn(dialled, local, self, [.. Addresses().Where(other => other.Node != self.Node)]);
     }
 
     /// <summary>
@@ -120,6 +130,10 @@ internal sealed class MemberDirectory(
 
     public MemberAddress? FindByPeerUrl(string peerUrl) =>
         Addresses().FirstOrDefault(address => address.PeerUrl == peerUrl);
+
+    /// <summary>Null if the request's authority is not a host and a port, as with some old gRPC clients.</summary>
+    private static Uri? UrlOf(HttpRequest request) =>
+        Uri.TryCreate($"{request.Scheme}://{request.Headers.Host}", UriKind.Absolute, out var url) ? url : null;
 
     private IEnumerable<MemberAddress> Addresses() => Status.Members.Select(member => AddressOf(member));
 

@@ -1,5 +1,8 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using Google.Protobuf;
+using Kvorum.Protocol.Grpc;
 using Kvorum.Server.OnePort;
 using Kvorum.Server.Tests.Hosting;
 using V3 = Kvorum.Protocol.Etcd;
@@ -59,6 +62,51 @@ public sealed class GoAwayTests
         await Wait.UntilAsync(
             "the end of the connection", ConnectionLimits.Linger + Wait.Usual,
             () => context.Connections.Occupancy.Count < count);
+    }
+
+    [Fact]
+    public async Task A_client_that_has_dialled_the_member_keeps_its_connection()
+    {
+        await using var cluster = new TestCluster(nodes: 1);
+        await cluster.StartAllAsync();
+        var context = cluster.Servers[0].Context;
+        using var link = new FrozenLink(cluster.Url(1, "").ToString());
+        var connections = 0;
+        using var direct = new HttpClient(new SocketsHttpHandler { ConnectCallback = ConnectAsync });
+        using var balanced = new EtcdClient(link.Url);
+        await PutDirectlyAsync();
+        await CauseGoAwayAsync(context, balanced, link); // The direct connection is now old enough to be closed too.
+
+        context.Gate.Suspend(true);
+        for (var i = 0; i < 3; i++)
+        {
+            using var refusal = await PutDirectlyAsync();
+            Assert.Equal([$"{(int)GrpcStatusCode.Unavailable}"], refusal.Headers.GetValues(GrpcText.StatusHeader));
+        }
+
+        Assert.Equal(1, connections);
+
+        async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext to, CancellationToken cancel)
+        {
+            Interlocked.Increment(ref connections);
+            var tcp = new TcpClient();
+            await tcp.ConnectAsync(to.DnsEndPoint.Host, to.DnsEndPoint.Port, cancel);
+            return tcp.GetStream();
+        }
+
+        async Task<HttpResponseMessage> PutDirectlyAsync()
+        {
+            using var request = new HttpRequestMessage(HttpMethod.Post, cluster.Url(1, "/etcdserverpb.KV/Put"))
+            {
+                Version = HttpVersion.Version20,
+                VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+                Content = new ByteArrayContent([0, 0, 0, 0, (byte)Put.CalculateSize(), .. Put.ToByteArray()])
+                {
+                    Headers = { ContentType = new(GrpcText.ContentType) },
+                },
+            };
+            return await direct.SendAsync(request, GrpcClient.Cancel);
+        }
     }
 
     /// <summary>Pauses the node until the client has a second connection. Its open calls keep the first.</summary>
