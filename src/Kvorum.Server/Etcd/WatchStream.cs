@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
@@ -55,6 +56,7 @@ internal sealed class WatchStream : IDisposable
     private int _lagging;
     private int _servedWatchers;
     private bool _isProgressAsked;
+    private bool _hasLostAccess;
 
     /// <summary>
     /// True when every event that has been taken from the watchers has also been sent. A progress notification sent at
@@ -94,6 +96,12 @@ internal sealed class WatchStream : IDisposable
         {
             _call.CountRefusal(e);
             throw EtcdErrors.ResumeWatch(e);
+        }
+        catch (GrpcException) when (_hasLostAccess)
+        {
+            // Send the events that were taken while the caller still had access.
+            await FlushAsync(stop.Token).ConfigureAwait(false);
+            throw;
         }
         catch (OperationCanceledException) when (_isBetweenTurns && _node.Context.Lifetime.IsDraining)
         {
@@ -227,7 +235,7 @@ internal sealed class WatchStream : IDisposable
                 break;
             case not null when item == AuthSignal:
                 _isAuthSignalQueued = false;
-                foreach (var open in _watchers.Values.ToArray())
+                foreach (var open in _watchers.Values.ToArray().Where(one => _watchers.ContainsKey(one.Id)))
                 {
                     _ = EndIfRefused(open);
                 }
@@ -549,19 +557,39 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
+    /// <summary>If the caller may no longer use this watcher, ends it and all others that have lost access.</summary>
     private bool EndIfRefused(StreamWatcher watcher)
     {
-        var need = AccessRequirement.Read(watcher.Watcher.Options.Key, watcher.Watcher.Options.RangeEnd);
+        var need = NeedOf(watcher);
         var refusal = _call.Caller.IsAuthKnown ? _call.Caller.Check(need) : throw new AuthUnknownException();
         if (refusal is Refusal.None)
         {
             return false;
         }
 
-        var refused = _call.Caller.Refuse(refusal, need);
-        End(watcher, compactedRevision: 0, refusal is Refusal.PermissionDenied
-            ? EtcdErrors.CancelReasonOf(refused)
-            : throw EtcdErrors.LogInAndResume(refused));
+        if (refusal is not Refusal.PermissionDenied)
+        {
+            throw EtcdErrors.LogInAndResume(_call.Caller.Refuse(refusal, need));
+        }
+
+        StreamWatcher[] denied =
+        [
+            .. _watchers.Values.Where(one => one == watcher || _call.Caller.Check(NeedOf(one)) == refusal),
+        ];
+
+        // etcd's Go client drops the reason of an established watcher's cancellation. After the end of the stream it
+        // creates its watchers again, and reports their refusal. A permitted watcher might be unable to resume.
+        if (denied.Length == _watchers.Count && _call is { IsGoClient: true, IsJson: false })
+        {
+            _hasLostAccess = true;
+            throw EtcdErrors.LogInAndResume(_call.Caller.Refuse(refusal, need));
+        }
+
+        foreach (var one in denied)
+        {
+            End(one, compactedRevision: 0, EtcdErrors.CancelReasonOf(_call.Caller.Refuse(refusal, NeedOf(one))));
+        }
+
         if (_call.IsJson && _watchers.Count == 0)
         {
             // End the stream too, because Patroni, a JSON gateway client, ignores cancelled watchers.
@@ -569,6 +597,9 @@ internal sealed class WatchStream : IDisposable
         }
 
         return true;
+
+        static AccessRequirement NeedOf(StreamWatcher one) =>
+            AccessRequirement.Read(one.Watcher.Options.Key, one.Watcher.Options.RangeEnd);
     }
 
     private void End(StreamWatcher watcher, long compactedRevision, string reason)

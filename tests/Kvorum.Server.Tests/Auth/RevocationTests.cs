@@ -39,6 +39,40 @@ public sealed class RevocationTests
             await EtcdClient.FailureOfAsync(stream.NextAsync()));
     }
 
+    [Theory]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    [InlineData(false, false)]
+    public async Task Only_a_Go_stream_whose_watchers_have_all_lost_access_ends(bool isGo, bool keepsOne)
+    {
+        await using var cluster = await StartAsync();
+        await cluster.GrantAsync("READ", "kept");
+        using var client = new EtcdClient(cluster.Nodes.Url(1, "/"));
+        using var stream = await client.WatchAsync(
+            ("token", await cluster.LogInAsync("alice")), (ClientVersions.Header, isGo ? "3.5" : ""));
+        await CreateAsync(stream, "app/a");
+        await CreateAsync(stream, "app/b");
+        await CreateAsync(stream, keepsOne ? "kept" : "app/c");
+
+        await cluster.RevokeAppAsync();
+
+        if (isGo && !keepsOne)
+        {
+            Assert.Equal(
+                (GrpcStatusCode.Unavailable, "etcdserver: permission denied"),
+                await EtcdClient.FailureOfAsync(stream.NextAsync()));
+            return;
+        }
+
+        for (var id = 0; id < (keepsOne ? 2 : 3); id++)
+        {
+            var end = await stream.NextAsync();
+            Assert.Equal((id, true, Denied), (end.WatchId, end.Canceled, end.CancelReason));
+        }
+
+        Assert.False((await CreateAsync(stream, "kept")).Canceled);
+    }
+
     [Fact]
     public async Task Enabling_ends_anonymous_watches_and_logout_ends_a_websocket_watch()
     {

@@ -62,6 +62,23 @@ public sealed class GoClientTests
 
     [Theory]
     [MemberData(nameof(Versions))]
+    public async Task A_watch_that_loses_its_permission_reports_the_refusal(string version)
+    {
+        await using var cluster = await SecuredCluster.StartAsync();
+        await cluster.OkAsync(SecuredCluster.Root, "PUT /v1/kv/app/w", 1);
+        using var watch = Start(
+            version, [cluster.Nodes.Url(1, "")], "--user=alice", $"--password={SecuredCluster.PasswordOf("alice")}",
+            "watch", "app/w", "--rev=1");
+        await watch.WritesAsync("app/w");
+
+        await cluster.RevokeAppAsync();
+
+        await watch.WaitForExitAsync(Wait.Usual);
+        Assert.Contains("etcdserver: permission denied", watch.Errors, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [MemberData(nameof(Versions))]
     public async Task A_write_above_the_rate_fails_once_and_renewals_go_on(string version)
     {
         await using var cluster = await TenantCluster.StartAsync();
