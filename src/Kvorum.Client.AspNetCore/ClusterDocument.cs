@@ -47,7 +47,8 @@ internal sealed class ClusterDocument(KvorumClientOptions options, string key, b
     private async Task<bool> WatchAsync()
     {
         var page = await Client.ListAsync(KeyRange.Of(Source), cancel: Stop).ConfigureAwait(false);
-        var watch = Client.Watch(KeyRange.Of(Source), new WatchOptions { FromRevision = page.Revision + 1 });
+        var watch = Client.Watch(
+            KeyRange.Of(Source), new WatchOptions { FromRevision = page.Revision + 1, SurvivesCompaction = true });
         ApplyAndNotify(page.Items is [var only] ? only : null, page.Revision);
         await foreach (var batch in watch.WithCancellation(Stop).ConfigureAwait(false))
         {

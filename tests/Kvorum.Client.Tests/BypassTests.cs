@@ -123,15 +123,28 @@ public sealed class BypassTests : IDisposable
             change = watcher.FirstAsync().AsTask();
             return Wait.UntilAsync("the watch", Wait.Usual, () => watcher.IsConnected);
         });
-        _first.Freeze();
-        await _nodes.Client.PutAsync($"{_key}/other", "1");
-        await _nodes.Client.CompactAsync(await _nodes.Client.PutAsync($"{_key}/other", "2"));
 
-        await _client.GetAsync(_key).WaitAsync(Wait.Usual);
+        await CompactBehindSilentNodeAsync();
         var revision = await _client.PutAsync(_key, "after").WaitAsync(Wait.Usual);
         _first.Thaw();
 
         Assert.Equal(revision, (await change.WaitAsync(Wait.Usual)).Revision);
+    }
+
+    [Fact]
+    public async Task A_watch_that_survives_compaction_leaves_its_silent_node()
+    {
+        var watcher = _client.Watch(KeyRange.Of(_key), new WatchOptions { SurvivesCompaction = true });
+        Task<KeyChanges> change = null!; // The next statement sets it.
+        await OnFirstAsync(() =>
+        {
+            change = watcher.FirstAsync().AsTask();
+            return Wait.UntilAsync("the watch", Wait.Usual, () => watcher.IsConnected);
+        });
+
+        await CompactBehindSilentNodeAsync();
+
+        await Assert.ThrowsAsync<KvorumCompactedException>(() => change.WaitAsync(Wait.Usual));
     }
 
     [Fact]
@@ -198,6 +211,15 @@ public sealed class BypassTests : IDisposable
         await _client.PutAsync(_key, new byte[(16 << 10) - 100]).WaitAsync(Wait.Usual);
 
         Assert.Equal(2, (await _nodes.Client.GetAsync(_key))?.Version);
+    }
+
+    /// <summary>Freezes the first endpoint, compacts, and lets a call show the client that it is silent.</summary>
+    private async Task CompactBehindSilentNodeAsync()
+    {
+        _first.Freeze();
+        await _nodes.Client.PutAsync($"{_key}/other", "1");
+        await _nodes.Client.CompactAsync(await _nodes.Client.PutAsync($"{_key}/other", "2"));
+        await _client.GetAsync(_key).WaitAsync(Wait.Usual);
     }
 
     /// <summary>Keeps the client on the first endpoint, however slow the machine is.</summary>

@@ -7,6 +7,28 @@ public sealed class LockProviderFailoverTests
     private static readonly KeyRange LockKeys = KeyRange.Prefix("distributed-lock/lock/");
 
     [Fact]
+    public Task A_waiter_leaves_a_hung_member_after_a_compaction() => Cluster.RunAsync(1, async cluster =>
+    {
+        var hour = TimeSpan.FromHours(1);
+        using var hung = new HungMember(await cluster.LeaderAsync());
+        using var holder = new KvorumClient(cluster.Nodes[0].ClientUrl);
+        using var client = new KvorumClient(
+            new KvorumClientOptions { Endpoints = hung.Endpoints, Timeout = hour, PingInterval = hour });
+        var held = await new KvorumDistributedLock("a", holder, own => own.Expiry(hour)).AcquireAsync();
+        var waiter = Task.CompletedTask;
+
+        await hung.RequireWatchMovesAsync(() => Task.FromResult(waiter = TakeAsync()), () => client.GetAsync("k"));
+        await held.DisposeAsync();
+
+        await waiter.WaitAsync(Wait.Usual);
+
+        async Task TakeAsync()
+        {
+            await using var _ = await new KvorumDistributedLock("a", client, own => own.Expiry(hour)).AcquireAsync();
+        }
+    });
+
+    [Fact]
     public Task Holders_that_are_cut_off_hear_of_the_loss_before_others_enter() => Cluster.RunAsync(1, async cluster =>
     {
         await cluster.LeaderAsync();

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Globalization;
 
 namespace Kvorum.Client.Tests;
 
@@ -195,7 +194,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
             await client.Quotas.SetPrefixAsync("jobs/", new PrefixLimits { Keys = 4 });
             Task<int>[] idle = [CompleteAsync(queue), .. Enumerable.Range(0, 3).Select(_ => queue.DequeueAsync())];
             await Wait.UntilAsync(
-                "a watcher each, and the node's own", Wait.Usual, async () => await WatchersAsync(cluster) == 5);
+                "a watcher each, and the node's own", Wait.Usual,
+                async () => await cluster.Nodes[0].WatchersAsync() == 5);
 
             Assert.Equal(0, await client.CountAsync(KeyRange.All));
             await client.RevokeLeaseAsync(Assert.Single(await client.ListLeasesAsync()));
@@ -522,16 +522,6 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
 
     private Task LimitAsync(string name, PrefixLimits? limits) =>
         limits is null ? Task.CompletedTask : _client.Quotas.SetPrefixAsync($"{name}/", limits);
-
-    private static async Task<long> WatchersAsync(Cluster cluster)
-    {
-        const string Metric = "etcd_debugging_mvcc_watcher_total ";
-        using var http = new HttpClient();
-        var lines = (await http.GetStringAsync(new Uri($"{cluster.Nodes[0].ClientUrl}/metrics"))).Split('\n');
-        return long.Parse(
-            lines.Single(line => line.StartsWith(Metric, StringComparison.Ordinal))[Metric.Length..],
-            CultureInfo.InvariantCulture);
-    }
 
     /// <summary>Real timers, and a date that a test moves.</summary>
     private sealed class MovedDate : TimeProvider

@@ -38,6 +38,19 @@ public sealed class MembershipTests(NodeFixture node)
     }
 
     [Fact]
+    public Task The_watch_of_the_table_leaves_a_hung_member_after_a_compaction() => Cluster.RunAsync(1, async cluster =>
+    {
+        var hour = TimeSpan.FromHours(1);
+        using var hung = new HungMember(await cluster.LeaderAsync());
+        using var client = new KvorumClient(
+            new KvorumClientOptions { Endpoints = hung.Endpoints, Timeout = hour, PingInterval = hour });
+        using var host = Hosts.Silo(silo => silo.UseKvorumClustering().Services.AddSingleton(client));
+        var table = host.Get<IMembershipTable>();
+
+        await hung.RequireWatchMovesAsync(() => table.InitializeMembershipTableAsync(true), () => table.ReadAllAsync());
+    });
+
+    [Fact]
     public async Task A_write_needs_the_current_table_version_and_row()
     {
         using var host = node.Silo();

@@ -146,6 +146,16 @@ public sealed class ClusterNode : IDisposable
         return status == 200 ? body : null;
     }
 
+    /// <summary>Returns the number of watchers, including the node's own.</summary>
+    public async Task<long> WatchersAsync()
+    {
+        const string Metric = "etcd_debugging_mvcc_watcher_total ";
+        var lines = (await SendAsync(HttpMethod.Get, "/metrics")).Body.Split('\n');
+        return long.Parse(
+            lines.Single(line => line.StartsWith(Metric, StringComparison.Ordinal))[Metric.Length..],
+            System.Globalization.CultureInfo.InvariantCulture);
+    }
+
     public void Dispose()
     {
         _process?.Dispose();

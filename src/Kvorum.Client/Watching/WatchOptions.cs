@@ -25,6 +25,13 @@ public sealed record WatchOptions
     public bool TellsProgress { get; init; }
 
     /// <summary>
+    /// Set it if the caller reads the keys again after a <see cref="KvorumCompactedException"/>. The watch then leaves
+    /// a silent node at once, and throws that exception if its revision is compacted. Without it, such a watch waits
+    /// until the node responds again or a ping fails.
+    /// </summary>
+    public bool SurvivesCompaction { get; init; }
+
+    /// <summary>
     /// A token that is cancelled when the cluster that <see cref="FromRevision"/> came from is restored from a backup
     /// or replaced. Null means that the revision belongs to the current cluster.
     /// </summary>
@@ -35,12 +42,6 @@ public sealed record WatchOptions
     /// such a watch. When an item is available, it may instead end the watch with a "compacted" error.
     /// </summary>
     internal bool IsIdleConsumer { get; init; }
-
-    /// <summary>
-    /// Whether the caller reads the keys again after a "compacted" error. The watch then leaves a silent node even if
-    /// no other node has its revision.
-    /// </summary>
-    internal bool SurvivesCompaction { get; init; }
 
     /// <summary>
     /// Called each time a part of a large response message arrives, to show that the stream is making progress.

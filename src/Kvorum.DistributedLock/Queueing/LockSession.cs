@@ -153,8 +153,8 @@ internal sealed partial class LockSession
     {
         try
         {
-            var watch = _client.Watch(range, new WatchOptions { FromRevision = fromRevision, SkipsPuts = true });
-            await using var changes = watch.GetAsyncEnumerator(stop);
+            var options = new WatchOptions { FromRevision = fromRevision, SkipsPuts = true, SurvivesCompaction = true };
+            await using var changes = _client.Watch(range, options).GetAsyncEnumerator(stop);
             return await changes.MoveNextAsync().ConfigureAwait(false);
         }
         catch (KvorumCompactedException)

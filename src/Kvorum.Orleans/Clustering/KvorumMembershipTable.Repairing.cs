@@ -52,7 +52,8 @@ internal sealed partial class KvorumMembershipTable
         {
             try
             {
-                var changes = _connection.Client.Watch(KeyRange.Of(_version), new() { TellsProgress = true });
+                var changes = _connection.Client.Watch(
+                    KeyRange.Of(_version), new() { TellsProgress = true, SurvivesCompaction = true });
                 await foreach (var _ in changes.WithCancellation(stop).ConfigureAwait(false))
                 {
                     await ReadRepairedAsync(stop).ConfigureAwait(false);

@@ -140,7 +140,8 @@ internal sealed class LeasedEntry(Registry registry, RegistrationSettings settin
     private async Task<string> WaitForLossAsync(Lease lease, long revision, CancellationToken stop)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop, lease.Lost);
-        var watch = registry.Client.Watch(KeyRange.Of(Key), new WatchOptions { FromRevision = revision + 1 });
+        var watch = registry.Client.Watch(
+            KeyRange.Of(Key), new WatchOptions { FromRevision = revision + 1, SurvivesCompaction = true });
         var isOverwritten = false;
         try
         {
