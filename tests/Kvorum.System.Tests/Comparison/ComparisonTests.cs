@@ -60,9 +60,13 @@ public sealed class ComparisonTests
             var clock = Stopwatch.StartNew();
             await using var comparison = new SceneComparison(scene, old, @new, go);
             string text;
+            ShareDifference[] shares = [];
             try
             {
                 text = Describe(await comparison.RunAsync(isWhole ? int.MaxValue : SampleTrials, new(seed)));
+                shares = await comparison.RunCrowdsAsync();
+                text += string.Concat(
+                    shares.Where(one => one.IsWorse && !AcceptedDifference.Covers(one)).Select(one => $"{one}\n"));
             }
             catch (ClusterStoryException e)
             {
@@ -70,16 +74,24 @@ public sealed class ComparisonTests
             }
 
             var seconds = clock.Elapsed.TotalSeconds;
-            await Console.Error.WriteAsync($"{scene}: {seconds:0} s. {Summarize(comparison)}\n{text}");
-            return text;
+            var doubt = comparison.Noise.IsInconclusive
+                ? $"INCONCLUSIVE: {scene}: the machine was too busy to show a difference from {release}.\n"
+                : "";
+            await Console.Error.WriteAsync($"{scene}: {seconds:0} s. {Summarize(comparison, shares)}\n{text}{doubt}");
+            return Campaign.IsLong ? text + doubt : text;
         }
     }
 
-    private static string Summarize(SceneComparison comparison)
+    private static string Summarize(SceneComparison comparison, ShareDifference[] shares)
     {
         var calls = Enum.GetValues<OutcomeClass>().Select(kind => $"{comparison.CallsByClass[(int)kind]} {kind}");
-        var accepted = comparison.Accepted.CountBy(difference => AcceptedDifference.Find(difference)?.Row ?? "");
+        var accepted = comparison.Accepted.Select(difference => AcceptedDifference.Find(difference)?.Row ?? "")
+            .Concat(shares.Where(one => one.IsWorse && AcceptedDifference.Covers(one))
+                .Select(_ => AcceptedDifference.BehindBalancerRow))
+            .CountBy(row => row);
+        var crowds = Share.Sum(shares.SelectMany(one => one.Rounds).Select(round => round.New));
         return $"Calls: {string.Join(", ", calls)}. Suspected differences: {comparison.Suspected}."
+            + $" Failures in crowds: {crowds}. {comparison.Noise}."
             + string.Concat(accepted.Select(row => $"\n    {row.Value} accepted: {row.Key}"));
     }
 

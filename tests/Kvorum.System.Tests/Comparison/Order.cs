@@ -13,12 +13,26 @@ internal sealed record Order(string Action)
     /// <summary>Make the call, with the established client of this id or else a new one.</summary>
     public const string MakeCall = "call";
 
+    /// <summary>Make puts and gets, one at a time, and report them as "call 0", "call 1" and so on.</summary>
+    public const string Series = "series";
+
+    /// <summary>Watch the idle key, and report each of its values.</summary>
+    public const string Watch = "watch";
+
+    /// <summary>Get <c>/version</c> on a new connection, and report "control" once there is a response.</summary>
+    public const string Control = "control";
+
     /// <summary>Close all clients.</summary>
     public const string Close = "close";
+
+    private static int _lastId;
 
     public int Id { get; init; }
 
     public string[] Endpoints { get; init; } = [];
+
+    /// <summary>Where a Go client connects in place of an endpoint's address, which it still names in calls.</summary>
+    public Dictionary<string, string> Links { get; init; } = [];
 
     public string? User { get; init; }
 
@@ -46,6 +60,8 @@ internal sealed record Order(string Action)
     public StoredValue Value { get; init; } = new("", 0);
 
     public SharedData Shared { get; init; } = new("", 0, 0);
+
+    public static int NextId() => Interlocked.Increment(ref _lastId);
 }
 
 internal sealed record StoredValue(string Key, int Length);
@@ -80,6 +96,13 @@ internal sealed record Report(int Id, string Part, OutcomeClass Class, string Er
 {
     public const string Established = "established";
     public const string Call = "call";
+    public const string Control = "control";
+
+    /// <summary>The value that a crowd's watches get after the scene's fault.</summary>
+    public const string FirstWrite = "first write";
+
+    /// <summary>The value that they get after a member's death.</summary>
+    public const string SecondWrite = "second write";
 
     /// <summary>A watch ends at the last value.</summary>
     public const string IdleWatch = "idle watch";

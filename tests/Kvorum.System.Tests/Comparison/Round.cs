@@ -9,29 +9,25 @@ namespace Kvorum.SystemTests.Comparison;
 /// Takes a healthy cluster through a scene's fault once, while trials run. The times are counted from the fault's
 /// start and not from what the server says, so they are the same for every version.
 /// </summary>
-internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, ClientProgram By)> trials) : IDisposable
+internal sealed class Round(
+    Scene scene, Trio trio, IReadOnlyList<(Trial Trial, ClientProgram By)> trials, ControlCalls controls) : IDisposable
 {
     /// <summary>More than a node keeps of a write's result for a retry. A thin link carries it in a second.</summary>
     private const int LargeBytes = 100_000;
 
     private const string LargeKey = "large";
 
-    /// <summary>How long a fault lasts once it has settled. An outage outlasts the Go client's attempts.</summary>
-    private static readonly (TimeSpan BesideMajority, TimeSpan Outage) FaultTime =
-        (TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(15));
-
-    /// <summary>How long calls may go on after the fault.</summary>
-    private static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(12);
-
     private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(700);
     private static readonly ParallelOptions SetUp = new() { MaxDegreeOfParallelism = 16 };
-    private static int _lastId;
 
     private readonly CancellationTokenSource _end = new();
     private readonly List<Run> _runs = [];
     private Task? _pausesEnded;
     private long _lastWrittenAt = long.MaxValue;
     private long _faultEndedAt = long.MaxValue;
+
+    /// <summary>How long calls may go on after the fault.</summary>
+    public static TimeSpan RecoveryTime { get; } = TimeSpan.FromSeconds(12);
 
     public async Task<Dictionary<string, Outcome>[]> RunAsync()
     {
@@ -42,17 +38,7 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
         await WriteBusyKeyAsync(shared, "second"); // A compaction has now passed the revisions of all idle watches.
         var writing = KeepWritingAsync(shared);
         await scene.State.Make(trio);
-
-        Volatile.Write(ref _pausesEnded, Task.Delay(scene.SettledAfter + TrialTable.Spread + TrialTable.PauseMax));
-        var starts = Task.WhenAll(_runs.Select(StartAsync));
-        await WaitForReportsAsync(scene.SettledAfter + (scene.IsOutage ? FaultTime.Outage : FaultTime.BesideMajority));
-        await starts;
-        if (scene.State.End is { } end)
-        {
-            _faultEndedAt = scene.IsHealthy ? long.MaxValue : Stopwatch.GetTimestamp();
-            await end(trio);
-            await WaitForReportsAsync(RecoveryTime);
-        }
+        await controls.AccompanyAsync(scene.RunningMemberOf(trio), RunTrialsAsync());
 
         Dictionary<string, Outcome>[] outcomes =
             [.. _runs.Select(run => run.Trial.Parts.ToDictionary(part => part, part => OutcomeOf(run, part)))];
@@ -66,6 +52,20 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
         _end.Cancel();
         _runs.ForEach(run => Array.ForEach(run.Links, link => link.Dispose()));
         _end.Dispose();
+    }
+
+    private async Task RunTrialsAsync()
+    {
+        Volatile.Write(ref _pausesEnded, Task.Delay(scene.SettledAfter + TrialTable.Spread + TrialTable.PauseMax));
+        var starts = Task.WhenAll(_runs.Select(StartAsync));
+        await WaitForReportsAsync(scene.FaultTime);
+        await starts;
+        if (scene.State.End is { } end)
+        {
+            _faultEndedAt = scene.IsHealthy ? long.MaxValue : Stopwatch.GetTimestamp();
+            await end(trio);
+            await WaitForReportsAsync(RecoveryTime);
+        }
     }
 
     private async Task<SharedData> StoreSharedDataAsync()
@@ -86,11 +86,16 @@ internal sealed class Round(Scene scene, Trio trio, IReadOnlyList<(Trial Trial, 
         FrozenLink[] links = trial.Route is Route.Balancer ? [new(urls)]
             : trial is { Pause: null, Size: not ResultSize.LargeOnThinLink } ? []
             : [.. direct.Select(url => new FrozenLink(url))];
-        var id = Interlocked.Increment(ref _lastId);
+        var id = Order.NextId();
+
+        // A node treats a call that names it differently from one that names a balancer or a forwarded port.
+        var hidesLinks = links is [] || trial is { IsGo: true, Route: not Route.Balancer };
         return new Run(trial, program, links, new Order(Order.MakeCall)
         {
             Id = id,
-            Endpoints = links is [] ? direct : [.. links.Select(link => link.Url.OriginalString)],
+            Endpoints = hidesLinks ? direct : [.. links.Select(link => link.Url.OriginalString)],
+            Links = direct.Zip(hidesLinks ? links : [])
+                .ToDictionary(pair => new Uri(pair.First).Authority, pair => pair.Second.Url.Authority),
             User = scene.HasUsers ? Credentials.Root : null,
             Password = trio.Deployment.Credentials.PasswordOf(Credentials.Root),
             Attempts = trial.Client is ClientKind.GoWithOneAttempt ? 1 : 0,

@@ -1,4 +1,5 @@
 using Kvorum.SystemTests.BadMembers;
+using Kvorum.SystemTests.Procedures;
 
 namespace Kvorum.SystemTests.Comparison;
 
@@ -10,6 +11,9 @@ internal sealed record Scene(BadMember State, bool IsEtcd, bool HasUsers, bool I
 
     /// <summary>A node judges its own state after 5 s.</summary>
     public TimeSpan SettledAfter => TimeSpan.FromSeconds(IsHealthy ? 0 : 7);
+
+    /// <summary>How long the fault lasts. An outage outlasts the Go client's attempts.</summary>
+    public TimeSpan FaultTime => SettledAfter + TimeSpan.FromSeconds(IsOutage ? 15 : 10);
 
     public bool IsOutage => ClusterStates.Outages.Contains(State);
 
@@ -38,6 +42,9 @@ internal sealed record Scene(BadMember State, bool IsEtcd, bool HasUsers, bool I
         Vary(ClusterStates.Healthy, random),
         Vary(ClusterStates.Healthy, random) with { IsEtcd = true },
     ];
+
+    /// <summary>A member that runs throughout the fault.</summary>
+    public Member RunningMemberOf(Trio trio) => IsOutage ? trio.Bad : trio.All[1];
 
     public override string ToString() =>
         $"{(IsEtcd ? "etcd" : "kvorum")}: {State.Name}, {(HasUsers ? "users" : "open")}, "

@@ -12,11 +12,16 @@ internal sealed class SceneComparison : IAsyncDisposable
     /// <summary>A suspected difference runs again in so many rounds.</summary>
     private const int Repeats = 3;
 
+    /// <summary>How many clients of a watching crowd also run with the new library.</summary>
+    private const int NewLibraryClients = 5;
+
     /// <summary>
     /// In each of those rounds, it starts at these distances from its own time. The two sides never reach a state at
     /// quite the same moment, so a difference at one moment alone shows nothing.
     /// </summary>
     private static readonly TimeSpan[] Shifts = [TimeSpan.FromSeconds(-1), TimeSpan.Zero, TimeSpan.FromSeconds(1)];
+
+    private static readonly RoundGate Gate = new();
 
     private readonly Scene _scene;
     private readonly string _release;
@@ -57,6 +62,8 @@ internal sealed class SceneComparison : IAsyncDisposable
     public int[] CallsByClass { get; } = new int[Enum.GetValues<OutcomeClass>().Length];
 
     public int Suspected { get; private set; }
+
+    public NoiseLog Noise { get; } = new(repeatsMax: Campaign.Size(sample: 0, full: 2));
 
     private List<ClientProgram> Programs => [.. _clients.Values.Append(_newLibrary).Distinct()];
 
@@ -102,10 +109,83 @@ internal sealed class SceneComparison : IAsyncDisposable
         static bool HasEnded(Difference pair) => pair is { Part: Report.Call, New.Error: not Outcome.NoEnd };
     }
 
+    /// <returns>The shares of each crowd, whether or not the new one is worse.</returns>
+    public async Task<ShareDifference[]> RunCrowdsAsync()
+    {
+        var crowds = Crowd.Of(_scene);
+        ShareDifference[] shares =
+        [
+            .. from subject in Enum.GetValues<Subject>()
+               from crowd in crowds
+               where subject is Subject.Server || crowd.Activity is Activity.Watching
+               select new ShareDifference(_release, _scene, subject, crowd, Rounds: []),
+        ];
+        while (shares.Any(one => one.Rounds is [] || (one.NeedsAnotherRound && !AcceptedDifference.Covers(one))))
+        {
+            shares = await AddRoundAsync(crowds, shares);
+        }
+
+        // A crowd that fails completely on both sides could not show a difference.
+        Assert.All(shares, one => Assert.True(
+            Noise.IsInconclusive || one.Rounds.Any(round => round.New.Failed < round.New.Total), $"{one}"));
+        return shares;
+    }
+
     public async ValueTask DisposeAsync()
     {
         Programs.ForEach(program => program.Dispose());
         await Task.WhenAll(_oldStage.DisposeAsync().AsTask(), _newStage.DisposeAsync().AsTask());
+    }
+
+    private async Task<ShareDifference[]> AddRoundAsync(Crowd[] crowds, ShareDifference[] shares)
+    {
+        (Crowd Crowd, ClientProgram By)[] common = [.. crowds.Select(crowd =>
+            (crowd, _clients[crowd.Activity is Activity.Series ? ClientKind.Go : ClientKind.Library]))];
+        var ofNewLibrary = shares.Where(one => one.Subject is Subject.Library)
+            .Select(one => (one.Crowd with { Clients = NewLibraryClients }, _newLibrary));
+        var (olds, news) = await RunRoundAsync(
+            controls => _oldStage.RunAsync(common, controls),
+            controls => _newStage.RunAsync([.. common, .. ofNewLibrary], controls));
+        return [.. shares.Select((one, index) => one with
+        {
+            Rounds =
+            [
+                .. one.Rounds,
+                (one.Subject is Subject.Server ? olds[index] : news[Array.IndexOf(crowds, one.Crowd)], news[index]),
+            ],
+        })];
+    }
+
+    /// <summary>
+    /// Runs a round on both sides at once, and again while <see cref="Noise"/> asks for that. Such a repetition runs
+    /// alone, because the noise may have come from other scenes.
+    /// </summary>
+    private async Task<(T[] Old, T[] New)> RunRoundAsync<T>(
+        Func<ControlCalls, Task<T[]>> runOld, Func<ControlCalls, Task<T[]>> runNew)
+    {
+        T[][] sides;
+        do
+        {
+            sides = await Gate.RunAsync(isAlone: Noise.NeedsRepeat, RunOnceAsync);
+        }
+        while (Noise.NeedsRepeat);
+        return (sides[0], sides[1]);
+
+        async Task<T[][]> RunOnceAsync()
+        {
+            var controls = new ControlCalls([_clients.GetValueOrDefault(ClientKind.Go, _newLibrary), _oldLibrary]);
+            try
+            {
+                var onOld = _scene.IsEtcd ? Task.FromResult<T[]>([]) : runOld(controls);
+                var results = await Task.WhenAll(onOld, runNew(controls));
+                Noise.Add(controls.Noise);
+                return results;
+            }
+            finally
+            {
+                Programs.ForEach(program => program.Send(new(Order.Close)));
+            }
+        }
     }
 
     /// <summary>Keeps a difference if each of its new outcomes is worse than each of its old ones.</summary>
@@ -127,21 +207,13 @@ internal sealed class SceneComparison : IAsyncDisposable
     private async Task<List<Difference>> CompareAsync(Trial[] trials)
     {
         (Trial Trial, ClientProgram By)[] common = [.. trials.Select(trial => (trial, _clients[trial.Client]))];
-        var onOld = _scene.IsEtcd ? Task.FromResult<Dictionary<string, Outcome>[]>([]) : _oldStage.RunAsync(common);
 
         // A trial of the library runs with both libraries, one right after the other.
-        var onNew = _newStage.RunAsync([.. common.SelectMany(one =>
-            one.Trial.Client is ClientKind.Library ? [one, (one.Trial, _newLibrary)] : new[] { one })]);
-        try
-        {
-            await Task.WhenAll(onOld, onNew);
-        }
-        finally
-        {
-            Programs.ForEach(program => program.Send(new(Order.Close)));
-        }
-
-        var (olds, news) = (await onOld, new Queue<Dictionary<string, Outcome>>(await onNew));
+        var withBoth = common.SelectMany(one =>
+            one.Trial.Client is ClientKind.Library ? [one, (one.Trial, _newLibrary)] : new[] { one });
+        var (olds, onNew) = await RunRoundAsync(
+            controls => _oldStage.RunAsync(common, controls), controls => _newStage.RunAsync([.. withBoth], controls));
+        var news = new Queue<Dictionary<string, Outcome>>(onNew);
         List<Difference> pairs = [];
         foreach (var (index, trial) in trials.Index())
         {

@@ -11,19 +11,20 @@ internal sealed class Stage(Scene scene, Build server) : IAsyncDisposable
     private Trio? _trio;
 
     /// <summary>Runs the trials at once, and returns the outcome of each part of each.</summary>
-    public async Task<Dictionary<string, Outcome>[]> RunAsync(IReadOnlyList<(Trial Trial, ClientProgram By)> trials)
-    {
-        try
+    public Task<Dictionary<string, Outcome>[]> RunAsync(
+        IReadOnlyList<(Trial Trial, ClientProgram By)> trials, ControlCalls controls) => UseAsync(async trio =>
         {
-            var trio = await HealthyTrioAsync();
-            using var round = new Round(scene, trio, trials);
+            using var round = new Round(scene, trio, trials, controls);
             return await round.RunAsync();
-        }
-        catch (Exception e) when (e is not Xunit.Sdk.SkipException)
+        });
+
+    /// <summary>Runs the crowds at once, and returns the share of each.</summary>
+    public Task<Share[]> RunAsync(IReadOnlyList<(Crowd Crowd, ClientProgram By)> crowds, ControlCalls controls) =>
+        UseAsync(async trio =>
         {
-            throw new ClusterStoryException(e, $"{scene}, on {server.Name}\n{_trio?.Deployment.Logs(lines: 15)}");
-        }
-    }
+            using var round = new CrowdRound(scene, trio, crowds, controls);
+            return await round.RunAsync();
+        });
 
     /// <summary>The names of the gRPC methods that the server counts, which are all that it has.</summary>
     public async Task<IEnumerable<string>> MethodsAsync() => Regex
@@ -31,6 +32,18 @@ internal sealed class Stage(Scene scene, Build server) : IAsyncDisposable
         .Select(match => match.Groups[1].Value);
 
     public ValueTask DisposeAsync() => _trio?.DisposeAsync() ?? default;
+
+    private async Task<T> UseAsync<T>(Func<Trio, Task<T>> use)
+    {
+        try
+        {
+            return await use(await HealthyTrioAsync());
+        }
+        catch (Exception e) when (e is not Xunit.Sdk.SkipException)
+        {
+            throw new ClusterStoryException(e, $"{scene}, on {server.Name}\n{_trio?.Deployment.Logs(lines: 15)}");
+        }
+    }
 
     private async Task<Trio> HealthyTrioAsync()
     {

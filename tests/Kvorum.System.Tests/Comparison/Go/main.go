@@ -3,11 +3,13 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -17,6 +19,7 @@ import (
 	etcd "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 )
 
 // The classes of an outcome, from the best to the worst.
@@ -36,6 +39,7 @@ type order struct {
 	Action, Call, Key, User, Password string
 	ID, Attempts, Copies, DeadlineMs  int
 	Endpoints                         []string
+	Links                             map[string]string
 	RequiresLeader, Holds             bool
 	Value                             struct {
 		Key    string
@@ -81,6 +85,10 @@ func main() {
 		case "call":
 			client, _ := established.LoadAndDelete(o.ID)
 			go func(ctx context.Context) { report(o, "call", run(ctx, o, client)) }(round)
+		case "series":
+			go series(round, o)
+		case "control":
+			go control(o)
 		case "close":
 			endRound()
 			round, endRound = context.WithCancel(context.Background())
@@ -93,11 +101,16 @@ func connect(round context.Context, o *order, timeout time.Duration) (*etcd.Clie
 	client, err := etcd.New(etcd.Config{
 		Context: round, Endpoints: o.Endpoints, Username: o.User, Password: o.Password,
 		DialTimeout: timeout, MaxUnaryRetries: uint(o.Attempts), Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(o.dial)},
 	})
 	if err == nil {
 		context.AfterFunc(round, func() { _ = client.Close() })
 	}
 	return client, err
+}
+
+func (o *order) dial(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", cmp.Or(o.Links[address], address))
 }
 
 func (o *order) context(round context.Context) context.Context {

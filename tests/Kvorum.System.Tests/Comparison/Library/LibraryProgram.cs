@@ -12,6 +12,12 @@ internal sealed class LibraryProgram : IAsyncDisposable
 {
     public const string Command = "client";
 
+    private static readonly HttpClient Controls =
+        new(new SocketsHttpHandler { UseProxy = false, PooledConnectionLifetime = TimeSpan.Zero });
+
+    /// <summary>Longer than the 500 ms in which a node leaves a new connection open.</summary>
+    private static readonly TimeSpan ReadDelay = TimeSpan.FromSeconds(1);
+
     private readonly ConcurrentDictionary<int, KvorumClient> _clients = [];
 
     public static async Task<int> RunAsync()
@@ -33,6 +39,8 @@ internal sealed class LibraryProgram : IAsyncDisposable
                 {
                     Order.Establish => current.EstablishAsync(order),
                     Order.MakeCall => ReportAsync(order, Report.Call, () => current.CallAsync(order)),
+                    Order.Watch => current.WatchAsync(order),
+                    Order.Control => ControlAsync(order),
                     _ => current.DisposeAsync().AsTask(),
                 });
             }
@@ -62,6 +70,13 @@ internal sealed class LibraryProgram : IAsyncDisposable
     }
 
     private static void Print(Report report) => Console.WriteLine(JsonSerializer.Serialize(report));
+
+    /// <summary>Reports only a response, so a failure counts as late.</summary>
+    private static async Task ControlAsync(Order order)
+    {
+        using var response = await Controls.GetAsync(new Uri($"{order.Endpoints[0]}/version"));
+        Print(new(order.Id, Report.Control, OutcomeClass.Right, ""));
+    }
 
     /// <summary>Reads a key's changes, which must have no gap, until it has the last value.</summary>
     private static async Task FollowAsync(IAsyncEnumerator<KeyChanges> watch, string last)
@@ -109,6 +124,34 @@ internal sealed class LibraryProgram : IAsyncDisposable
     }));
 
     private Task CallAsync(Order order) => LibraryCalls.All[order.Call](new(ClientOf(order), order));
+
+    /// <summary>
+    /// It also makes one read, as an application would. Later it makes no call, because a call that finds a member
+    /// silent moves the watch.
+    /// </summary>
+    private async Task WatchAsync(Order order)
+    {
+        var client = ClientOf(order);
+        await Task.WhenAll(ReportValuesAsync(), ReadAsync());
+
+        async Task ReportValuesAsync()
+        {
+            var options = new WatchOptions { FromRevision = order.Shared.Revision };
+            await foreach (var batch in client.Watch(KeyRange.Of(order.Shared.IdleKey), options))
+            {
+                foreach (var change in batch.Changes)
+                {
+                    Print(new(order.Id, change.Current.Text, OutcomeClass.Right, ""));
+                }
+            }
+        }
+
+        async Task ReadAsync()
+        {
+            await Task.Delay(ReadDelay);
+            await client.GetAsync(order.Value.Key);
+        }
+    }
 
     /// <summary>Repeats its steps, to outlast the timeouts of a busy machine.</summary>
     private async Task EstablishAsync(Order order)
