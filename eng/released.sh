@@ -19,7 +19,12 @@ if [ ! -d "$target" ]; then
   source=$(mktemp -d)
   trap 'rm -rf "$source" "$target.new"' EXIT
   git -C "$root" archive "$commit" | tar -x -C "$source"
-  projects=$(printf '<Project Path="src/Kvorum.%s/Kvorum.%s.csproj" />' {Cli,Testing,Client.AspNetCore}{,})
+  projects=
+  for name in Kvorum.{Cli,Testing,Client.AspNetCore,ServiceDiscovery}; do
+    if [ -d "$source/src/$name" ]; then # Service discovery is new in 0.8.
+      projects+="<Project Path=\"src/$name/$name.csproj\" />"
+    fi
+  done
   echo "<Solution>$projects</Solution>" > "$source/Released.slnx"
   # A release has passed its checks, so the compiler only emits code. Its server must not inherit the lock.
   dotnet build "$source/Released.slnx" -c Release -m:1 -v quiet -p:OutDir="$target.new/" \

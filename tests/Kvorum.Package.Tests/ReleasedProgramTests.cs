@@ -28,6 +28,7 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
               <ItemGroup>
                 <Compile Include="{Repository.Root}/tests/Kvorum.Package.Tests/ReleasedProgram.txt" />
                 <Reference Include="{released}/Kvorum.*.dll;{released}/Google.Protobuf.dll" />
+                <PackageReference Include="Microsoft.Extensions.ServiceDiscovery" Version="10.10.0" />
               </ItemGroup>
             </Project>
             """);
@@ -57,7 +58,8 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
         + (releases.Contains("0.4") ? $"set {run == 1} 1\n" : "")
         + (releases.Contains("0.5") ? $"disposal True 1\noffers {run}\n" : "")
         + (releases.Contains("0.6") ? "worker sweep 1\nleft protected\n" : "")
-        + (releases.Contains("0.7") ? "options dust 1\nhistory again\nfor test 3 False\n" : "");
+        + (releases.Contains("0.7") ? "options dust 1\nhistory again\nfor test 3 False\n" : "")
+        + (releases.Contains("0.8") ? "document tea\ndiscovery 1\n" : "");
 
     private void ReplaceLibraries(string output)
     {
