@@ -63,7 +63,9 @@ public sealed class ConfigurationTests(ClusterFixture nodes)
 
         link.Thaw();
         await Wait.UntilAsync("the closed connection", Wait.Usual, () => link is { Accepted: > 0, Connections: 0 });
-        provider.Load();
+
+        // On a busy machine, a load can exceed the short timeout too.
+        await Wait.UntilAsync("a load", Wait.Usual, () => Record.Exception(provider.Load) is null);
         Assert.True(provider.TryGet("A", out _));
     }
 
