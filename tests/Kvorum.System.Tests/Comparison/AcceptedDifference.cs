@@ -33,7 +33,7 @@ internal sealed record AcceptedDifference(string Since, string Row, string Reaso
         new(
             Since: "0.8",
             "limit a Go client to one attempt",
-            "A joining node cannot tell it from a client that needs the rest of its deadline for another member.",
+            "A node that is warming up cannot tell it from a client that needs time for another member.",
             d => d is { Subject: Subject.Server, Part: Report.Call, Scene.IsHealthy: false }
                 && d is { Trial: { Client: ClientKind.GoWithOneAttempt, DeadlineSeconds: > 0 } }
                 && d is { Old.Class: OutcomeClass.Right, New.Class: OutcomeClass.NoEffect }

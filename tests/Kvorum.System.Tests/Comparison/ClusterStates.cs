@@ -26,6 +26,22 @@ internal static class ClusterStates
         { End = t => t.StartAllAsync() },
     ];
 
+    /// <summary>
+    /// All members have started, and none reaches another. Watches circle among them until the network comes, so some
+    /// begin on a member that has just been unable to serve. A member forgets the lab's faults when it restarts, but
+    /// the others remember them.
+    /// </summary>
+    public static BadMember LateNetwork { get; } = new("late peer network", async t =>
+    {
+        foreach (var member in t.All.Reverse())
+        {
+            await t.Deployment.KvorumAsync("lab", "isolate", member.Name);
+            await member.StopAsync();
+            await t.StartAllAsync();
+        }
+    })
+    { Flags = ["--lab"], End = t => t.HealAsync() };
+
     /// <summary>Routes and start times are dimensions of a trial, so the rows that differ only in them go.</summary>
     public static BadMember[] BesideMajority { get; } =
     [

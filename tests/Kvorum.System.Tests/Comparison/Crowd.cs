@@ -18,7 +18,7 @@ internal sealed record Crowd(Activity Activity, Route Route, int Clients)
         .. scene.IsOutage ? [] : (Crowd[])[new(Activity.Series, Route.ThreeEndpoints, Clients: 20)],
         .. scene.State.End is null ? [] : (Crowd[])
         [
-            new(Activity.Watching, Route.ThreeEndpoints, Clients: 80),
+            new(Activity.Watching, Route.ThreeEndpoints, Clients: scene.HasTrials ? 80 : 240),
             new(Activity.Watching, Route.Balancer, Clients: 10),
         ],
     ];

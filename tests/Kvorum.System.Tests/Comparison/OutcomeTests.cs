@@ -71,5 +71,6 @@ public sealed class OutcomeTests
         var guide = Repository.Read("docs/guide/upgrades.md") + Repository.Read("docs/earlier-releases.md");
 
         Assert.All(AcceptedDifference.All, accepted => Assert.Contains($"\n| {accepted.Row} |", guide));
+        Assert.Contains($"\n| {AcceptedDifference.BehindBalancerRow} |", guide);
     }
 }

@@ -15,7 +15,10 @@ internal sealed record Scene(BadMember State, bool IsEtcd, bool HasUsers, bool I
     /// <summary>How long the fault lasts. An outage outlasts the Go client's attempts.</summary>
     public TimeSpan FaultTime => SettledAfter + TimeSpan.FromSeconds(IsOutage ? 15 : 10);
 
-    public bool IsOutage => ClusterStates.Outages.Contains(State);
+    public bool IsOutage => ClusterStates.Outages.Contains(State) || !HasTrials;
+
+    /// <summary>Single calls meet a late network as they meet a cold start, so it is only for the crowds.</summary>
+    public bool HasTrials => State != ClusterStates.LateNetwork;
 
     public bool HasEveryCall => IsHealthy || (IsOutage && !IsEtcd);
 
@@ -32,6 +35,7 @@ internal sealed record Scene(BadMember State, bool IsEtcd, bool HasUsers, bool I
            select new Scene(state, IsEtcd: false, HasUsers: isVaried, IsCompacted: isVaried),
         .. ClusterStates.OfEtcd.Select(state => new Scene(state, IsEtcd: true, HasUsers: false, IsCompacted: true)),
         .. ClusterStates.BesideMajority.Select(state => Vary(state, random)),
+        new(ClusterStates.LateNetwork, IsEtcd: false, HasUsers: false, IsCompacted: false),
     ];
 
     /// <summary>An outage, another fault, and a healthy cluster of each server.</summary>

@@ -77,6 +77,11 @@ internal sealed class SceneComparison : IAsyncDisposable
         }
 
         await _newLibrary.CallsAsync();
+        if (!_scene.HasTrials)
+        {
+            return [];
+        }
+
         if (_scene is { IsHealthy: true, IsEtcd: false })
         {
             var methods = (await _newStage.MethodsAsync()).ToHashSet();

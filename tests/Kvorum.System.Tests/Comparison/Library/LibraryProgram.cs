@@ -15,9 +15,6 @@ internal sealed class LibraryProgram : IAsyncDisposable
     private static readonly HttpClient Controls =
         new(new SocketsHttpHandler { UseProxy = false, PooledConnectionLifetime = TimeSpan.Zero });
 
-    /// <summary>Longer than the 500 ms in which a node leaves a new connection open.</summary>
-    private static readonly TimeSpan ReadDelay = TimeSpan.FromSeconds(1);
-
     private readonly ConcurrentDictionary<int, KvorumClient> _clients = [];
 
     public static async Task<int> RunAsync()
@@ -125,31 +122,16 @@ internal sealed class LibraryProgram : IAsyncDisposable
 
     private Task CallAsync(Order order) => LibraryCalls.All[order.Call](new(ClientOf(order), order));
 
-    /// <summary>
-    /// It also makes one read, as an application would. Later it makes no call, because a call that finds a member
-    /// silent moves the watch.
-    /// </summary>
+    /// <summary>The client makes no other call, because a call that finds a member silent moves the watch.</summary>
     private async Task WatchAsync(Order order)
     {
-        var client = ClientOf(order);
-        await Task.WhenAll(ReportValuesAsync(), ReadAsync());
-
-        async Task ReportValuesAsync()
+        var options = new WatchOptions { FromRevision = order.Shared.Revision };
+        await foreach (var batch in ClientOf(order).Watch(KeyRange.Of(order.Shared.IdleKey), options))
         {
-            var options = new WatchOptions { FromRevision = order.Shared.Revision };
-            await foreach (var batch in client.Watch(KeyRange.Of(order.Shared.IdleKey), options))
+            foreach (var change in batch.Changes)
             {
-                foreach (var change in batch.Changes)
-                {
-                    Print(new(order.Id, change.Current.Text, OutcomeClass.Right, ""));
-                }
+                Print(new(order.Id, change.Current.Text, OutcomeClass.Right, ""));
             }
-        }
-
-        async Task ReadAsync()
-        {
-            await Task.Delay(ReadDelay);
-            await client.GetAsync(order.Value.Key);
         }
     }
 
