@@ -89,9 +89,9 @@ public sealed class ComparisonTests
             .Concat(shares.Where(one => one.IsWorse && AcceptedDifference.Covers(one))
                 .Select(_ => AcceptedDifference.BehindBalancerRow))
             .CountBy(row => row);
-        var crowds = Share.Sum(shares.SelectMany(one => one.Rounds).Select(round => round.New));
+        var crowds = shares.Where(one => one.Rounds.Any(round => round.New.Failed > 0));
         return $"Calls: {string.Join(", ", calls)}. Suspected differences: {comparison.Suspected}."
-            + $" Failures in crowds: {crowds}. {comparison.Noise}."
+            + $" {comparison.Noise}." + string.Concat(crowds.Select(crowd => $"\n    {crowd}"))
             + string.Concat(accepted.Select(row => $"\n    {row.Value} accepted: {row.Key}"));
     }
 

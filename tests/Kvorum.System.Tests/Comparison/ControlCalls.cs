@@ -22,6 +22,8 @@ internal sealed class ControlCalls(ClientProgram[] programs)
     /// <summary>Makes control calls on one side until <paramref name="work"/> has ended.</summary>
     public async Task AccompanyAsync(Member member, Task work)
     {
+        // etcd serves its client port only once it has had a quorum.
+        var url = member.Etcd is null ? member.ClientUrl : member.PeerUrl;
         var start = Stopwatch.GetTimestamp();
         for (var number = 0; !work.IsCompleted; number++)
         {
@@ -29,7 +31,7 @@ internal sealed class ControlCalls(ClientProgram[] programs)
             var planned = start + (long)(number * Interval.TotalSeconds * Stopwatch.Frequency);
             var (program, id) = (programs[number % programs.Length], Order.NextId());
             _sent.Enqueue((program, id, planned));
-            program.Send(new(Order.Control) { Id = id, Endpoints = [member.ClientUrl] });
+            program.Send(new(Order.Control) { Id = id, Endpoints = [url] });
             var left = Interval - Stopwatch.GetElapsedTime(planned);
             await Task.WhenAny(work, Task.Delay(left > TimeSpan.Zero ? left : TimeSpan.Zero));
         }

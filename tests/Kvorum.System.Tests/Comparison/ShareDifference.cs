@@ -4,7 +4,7 @@ namespace Kvorum.SystemTests.Comparison;
 internal sealed record ShareDifference(
     string Release, Scene Scene, Subject Subject, Crowd Crowd, IReadOnlyList<(Share Old, Share New)> Rounds)
 {
-    public const int RoundsMax = 8;
+    public const int RoundsMax = 7;
 
     /// <summary>In standard deviations.</summary>
     private const double Margin = 3;

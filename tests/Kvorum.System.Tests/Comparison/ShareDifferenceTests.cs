@@ -16,7 +16,7 @@ public sealed class ShareDifferenceTests
     [InlineData("0:17 0:15", "worse")]
     [InlineData("0:5 0:4 0:4", "undecided")]
     [InlineData("0:5 0:4 0:5", "worse")]
-    [InlineData("0:1 0:1 0:1 0:1 0:1 0:1 0:1 0:1", "same")]
+    [InlineData("0:1 0:1 0:1 0:1 0:1 0:1 0:1", "same")]
     public void Share_is_worse_only_beyond_the_margin_and_in_several_rounds(string rounds, string verdict)
     {
         var failures = rounds.Split(' ').Select(round => Array.ConvertAll(round.Split(':'), int.Parse));
