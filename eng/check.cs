@@ -58,10 +58,13 @@ Step[] steps =
     new("windows-disk", ["simulation"], IsBackground: true),
     new("mutants", ["mutants-build"], IsBackground: true),
 
+    // Emulation takes every core, so this step runs alone.
+    new("machines", ["comparison", "recordings", "mutants", "windows-disk"]),
+
     new("workflows", ["tools"], IsLong: true),
-    new("arm", ["comparison", "recordings"], IsLong: true),
+    new("arm", ["machines"], IsLong: true),
     new("cluster-mutants", ["arm"], IsLong: true),
-    new("starved", ["cluster-mutants", "mutants", "windows-disk"], IsLong: true),
+    new("starved", ["cluster-mutants"], IsLong: true),
 ];
 
 var (isQuick, isLong, isCi) = (args.Contains("--quick"), args.Contains("--long"), args.Contains("--ci"));

@@ -214,12 +214,18 @@ step_packages() {
 
 # Those of every other project that has any.
 step_campaigns() {
-  if [[ -f $RESULTS/images/kvorum ]]; then export KVORUM_TEST_IMAGES=$RESULTS/images; fi
   local projects
   mapfile -t projects < <(grep -rl --include='*.cs' 'Trait("Campaign"' tests/*/ | cut -d / -f 2 | sort -u |
     grep -Ev 'Kvorum\.(System|Package|Platform)\.Tests')
   has_turn chart || campaigns+=(--filter-not-trait Turn=chart)
+  campaigns+=(--filter-not-namespace Kvorum.Deploy.Tests.Machines)
   run_campaigns "${projects[@]}"
+}
+
+step_machines() {
+  local scenes=(Docker Package)
+  campaigns+=(--filter-class "Kvorum.Deploy.Tests.Machines.$(size "${scenes[seed % 2]}Tests" '*')")
+  run_campaigns Kvorum.Deploy.Tests
 }
 
 step_rocksdb() {
@@ -298,6 +304,7 @@ if [[ -d $RESULTS/native && $step != test ]]; then
   export KVORUM_PROGRAM=$RESULTS/native/kvorum KVORUM_TEST_NATIVE=$RESULTS/native
   export KVORUM_TEST_CLONE=$RESULTS/clone KVORUM_TEST_RELEASE=$RESULTS/release
 fi
+if [[ -f $RESULTS/images/kvorum ]]; then export KVORUM_TEST_IMAGES=$RESULTS/images; fi
 export SharedCompilationId=${RESULTS##*/}-$step MSBUILDDISABLENODEREUSE=1 # No step stops another's servers.
 export KVORUM_TEST_CPU=$RESULTS KVORUM_MUTANTS=$RESULTS/mutated/kvorum.dll
 export DOTNET_EnableWriteXorExecute=0 # Short processes skip the cost of protecting compiled code.

@@ -37,13 +37,14 @@ apt_install() {
 
 # strace injects disk faults into real processes, zsh and fish complete commands, etcdctl and python3-etcd3 are etcd's
 # clients, gcc links the native program, podman and nftables run and partition clusters, and Wine runs the Windows build.
-# The power-cut tests format images with e2fsprogs and xfsprogs.
+# The power-cut tests format images with e2fsprogs and xfsprogs. QEMU runs the machines that mmdebstrap makes.
 install_packages() {
   # Release 0.1 loads the system's RocksDB. The libraries of redis-server come with redis-tools.
   local packages=(debian-archive-keyring libc6-dev '?name(^librocksdb[0-9])' netavark aardvark-dns python3-etcd3 wine64) pair
   for pair in strace curl zsh fish chromium git gcc openssl podman runc iptables objdump:binutils \
     pyflakes3 etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \
-    mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs zip unzip jq wine; do
+    mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs zip unzip jq wine \
+    qemu-system-x86_64:qemu-system-x86 qemu-img:qemu-utils mmdebstrap ssh:openssh-client; do
     has "${pair%:*}" || packages+=("${pair#*:}")
   done
   fetch "${packages[*]}" apt_install "${packages[@]}"

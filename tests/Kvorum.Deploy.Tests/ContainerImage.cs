@@ -64,5 +64,18 @@ public sealed class ContainerImage : IDisposable
         return sandbox;
     }
 
+    /// <summary>Writes an archive of each image, under a new name, for an engine that reaches no registry.</summary>
+    internal async Task ExportAsync(string folder, params (string Image, string Name)[] images)
+    {
+        using var sandbox = await StartAsync();
+        Directory.CreateDirectory(folder);
+        foreach (var (image, name) in images)
+        {
+            var archive = $"docker-archive:{folder}/{image}:{name}";
+            var (code, output) = await sandbox.RunAsync($"podman push {image} '{archive}'");
+            Assert.True(code == 0, output);
+        }
+    }
+
     public void Dispose() => _own.Dispose();
 }

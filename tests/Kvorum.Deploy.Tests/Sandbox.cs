@@ -27,16 +27,20 @@ internal sealed class Sandbox : IDisposable
     private readonly string _pid;
     private readonly Dictionary<string, string> _environment;
 
-    private Sandbox(Process outer, IReadOnlyDictionary<string, string> environment)
+    private Sandbox(Process outer, IReadOnlyDictionary<string, string> environment, int slowdown)
     {
+        Slowdown = slowdown;
         _outer = outer;
         _pid = File.ReadAllText($"/proc/{outer.Id}/task/{outer.Id}/children").Trim();
         _environment = new Dictionary<string, string>(environment);
     }
 
+    /// <summary>The factor by which waits are longer, for commands that reach emulated machines.</summary>
+    public int Slowdown { get; }
+
     /// <summary>Skips the test, with the reason, where no such machine can be made.</summary>
     /// <param name="environment">For all commands.</param>
-    public static Sandbox Start(IReadOnlyDictionary<string, string> environment)
+    public static Sandbox Start(IReadOnlyDictionary<string, string> environment, int slowdown = 1)
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "Only root may make networks and mounts.");
         Tool.Require("ip", "Debian package iproute2");
@@ -58,7 +62,7 @@ internal sealed class Sandbox : IDisposable
             Assert.Skip($"This machine allows no other inside of it: {reason}");
         }
 
-        return new Sandbox(outer, environment);
+        return new Sandbox(outer, environment, slowdown);
     }
 
     /// <summary>Runs a line as a person would type it there, in the root of the repository.</summary>
@@ -95,7 +99,7 @@ internal sealed class Sandbox : IDisposable
     }
 
     private Task<(int Code, string Output)> EnterAsync(string line) => Tool.TryRunAsync(
-        CommandLimit,
+        Slowdown * CommandLimit,
         "nsenter",
         ["--target", _pid, "--net", "--mount", "--pid", "bash", "-c", $"cd '{Repository.Root}' && {line}"],
         _environment);
