@@ -139,6 +139,12 @@ var skipped = tests.FindAll(test => test.Outcome == "NotExecuted" && !passedName
 var failed = tests.FindAll(test => test.Outcome is not ("Passed" or "NotExecuted"));
 failed.AddRange(skipped.Where(test => isCi && test.Message?.Contains(ExpectedSkip) != true));
 List("tests that no step has run", skipped);
+var logged = runs.SelectMany(run => Lines(run.Log));
+foreach (var line in logged.Where(line => line.StartsWith("INCONCLUSIVE:", StringComparison.Ordinal)))
+{
+    Console.WriteLine(line);
+}
+
 foreach (var run in runs.Where(run => run.Outcome == StepRun.Failed))
 {
     Console.WriteLine($"== from the output of {run.Name}\n{string.Join('\n', Excerpt(run.Log))}");

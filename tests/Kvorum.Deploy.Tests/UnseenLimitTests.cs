@@ -1,6 +1,6 @@
 namespace Kvorum.Deploy.Tests;
 
-/// <summary>A node with a limit that the runtime does not see. Ordinary files stand in for those of its cgroup.</summary>
+/// <summary>A node with a limit that the runtime does not see. Ordinary files stand in for its cgroup's.</summary>
 [Trait("Campaign", "sample")]
 public sealed class UnseenLimitTests
 {

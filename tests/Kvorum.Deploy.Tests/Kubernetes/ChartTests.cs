@@ -144,7 +144,7 @@ public sealed class ChartTests
     [InlineData("tls.client.existingSecret=clients", $"https://{OwnName}:2379")]
     [InlineData("settings.host-whitelist=a", $"http://{OwnName}:2379")]
     [InlineData("extraEnv[0].name=KVORUM_HOST_WHITELIST", $"http://{OwnName}:2379")]
-    public async Task Commands_in_a_member_need_dns_only_for_a_certificate_or_a_whitelist(string values, string endpoint)
+    public async Task Commands_in_a_member_need_dns_only_for_TLS_or_a_whitelist(string values, string endpoint)
     {
         var manifests = await Chart.RenderAsync($"--set={values}", "-stemplates/statefulset.yaml");
         Assert.Equal($"value: {endpoint}", manifests.Split("KVORUM_ENDPOINTS\n")[1].Split('\n')[0].Trim());

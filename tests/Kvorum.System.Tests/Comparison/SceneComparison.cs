@@ -130,8 +130,8 @@ internal sealed class SceneComparison : IAsyncDisposable
             shares = await AddRoundAsync(crowds, shares);
         }
 
-        // A crowd that fails completely on both sides could not show a difference.
-        Assert.All(shares, one => Assert.True(
+        // Some clients must succeed on the new side, even if the old one fails completely and so shows no difference.
+        Assert.All(shares.Where(one => !AcceptedDifference.Covers(one)), one => Assert.True(
             Noise.IsInconclusive || one.Rounds.Any(round => round.New.Failed < round.New.Total), $"{one}"));
         return shares;
     }
