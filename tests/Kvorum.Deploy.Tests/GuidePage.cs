@@ -32,17 +32,18 @@ internal static partial class GuidePage
         }
     }
 
-    /// <summary>The commands between a heading and the next one.</summary>
-    public static string[] Lines(string page, string heading)
+    /// <summary>The lines of the examples between a heading and the next one.</summary>
+    public static string[] Lines(string page, string heading, string language = "sh")
     {
         var text = File.ReadAllText(Repository.At(page)).Replace("\\\n", "");
-        var from = text.IndexOf($"## {heading}\n", StringComparison.Ordinal);
+        var from = text.IndexOf($"# {heading}\n", StringComparison.Ordinal);
         Assert.True(from >= 0, $"{page} has no heading '{heading}'.");
         var to = text.IndexOf("\n##", from + 1, StringComparison.Ordinal);
         return
         [
             .. Examples().Matches(text[from..(to < 0 ? text.Length : to)])
-                .SelectMany(match => match.Groups[1].Value.Split('\n', StringSplitOptions.RemoveEmptyEntries)),
+                .Where(match => match.Groups[1].Value == language)
+                .SelectMany(match => match.Groups[2].Value.Split('\n', StringSplitOptions.RemoveEmptyEntries)),
         ];
     }
 
@@ -65,7 +66,8 @@ internal static partial class GuidePage
             }
 
             Assert.True(
-                isRead && clock.Elapsed < Patience, $"Expected: {expected}\n{command}\nexit code {code}\n{output}");
+                isRead && clock.Elapsed < sandbox.Slowdown * Patience,
+                $"Expected: {expected}\n{command}\nexit code {code}\n{output}");
             await Task.Delay(PollInterval);
         }
     }
@@ -76,6 +78,6 @@ internal static partial class GuidePage
         return new Regex($"^{string.Join(".*", parts)}$", RegexOptions.Singleline);
     }
 
-    [GeneratedRegex(@"^```sh\n(.*?)^```", RegexOptions.Multiline | RegexOptions.Singleline)]
+    [GeneratedRegex(@"^```(\w+)\n(.*?)^```", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Examples();
 }

@@ -21,7 +21,22 @@ internal static class DebianPackage
         }
     }
 
+    /// <summary>Of the newest release. Skips the test in a clone without it.</summary>
+    public static async Task MakeLastAsync(Site site)
+    {
+        var release = ReleasedBuild.All[^1];
+        var commit = ReleasedBuild.CommitOf(release);
+        Assert.SkipUnless(
+            (await Tool.TryRunAsync(Wait.Usual, "git", ["cat-file", "-e", commit])).Code == 0,
+            $"This clone lacks commit {commit}.");
+        using var source = new TemporaryDirectory();
+        await Tool.RunAsync("sh", Repository.Root, "-c", $"git archive {commit} | tar -x -C \"$0\"", source.Path);
+        await MakeAsync(site, "last", source.Path, $"{release}.0", "KVORUM_TEST_LAST_NATIVE");
+    }
+
     public static Task InstallCurrentAsync(Machine machine) => InstallAsync(machine, "current");
+
+    public static Task InstallLastAsync(Machine machine) => InstallAsync(machine, "last");
 
     private static Task<string> InstallAsync(Machine machine, string folder) =>
         machine.RunAsync($"cd /mnt/{folder}\n{Guide.Single(line => line.Contains("apt install"))}");

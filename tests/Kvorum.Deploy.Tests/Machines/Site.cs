@@ -7,6 +7,9 @@ namespace Kvorum.Deploy.Tests.Machines;
 /// </summary>
 internal sealed class Site
 {
+    /// <summary>The sandbox, as the machines reach it.</summary>
+    public const string Address = "10.77.0.254";
+
     private const int Slowdown = 10;
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
@@ -40,6 +43,7 @@ internal sealed class Site
             ["GUEST"] = await guest.MakeAsync(),
             ["SITE"] = folder.Path,
             ["HOME"] = folder.Path,
+            ["KUBECONFIG"] = folder.At("files/kubeconfig"),
             ["PATH"] = $"{Scripts}:{KvorumProcess.Folder}:{Environment.GetEnvironmentVariable("PATH")}",
             ["AWS_EC2_METADATA_DISABLED"] = "true",
             ["no_proxy"] = "*",

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes a Debian 13 machine with systemd, Docker Engine and containerd, from the mirror that this machine uses.
-# Usage: guest.sh FOLDER    leaves there: base.img, vmlinuz, initrd, and root's SSH key
+# Usage: guest.sh FOLDER    leaves there: base.img, vmlinuz, initrd, busybox, and root's SSH key
 
 set -euo pipefail
 cd "$1"
@@ -10,6 +10,7 @@ mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p
 packages=(
   linux-image-cloud-amd64 systemd-sysv udev dbus openssh-server sudo procps iproute2 curl openssl ca-certificates
   docker.io docker-cli docker-compose docker-buildx apparmor iptables nftables
+  containerd containernetworking-plugins conntrack busybox-static
 )
 mmdebstrap --variant=apt --aptopt='Acquire::Retries "5"' --include="${packages[*]}" \
   trixie root "deb $mirror trixie main"
@@ -24,5 +25,6 @@ chroot root systemctl --quiet disable docker docker.socket containerd apt-daily.
 
 cp root/boot/vmlinuz-* vmlinuz
 cp root/boot/initrd.img-* initrd
+cp root/usr/bin/busybox .
 mkfs.ext4 -q -d root base.img 12G
 rm -rf --one-file-system root

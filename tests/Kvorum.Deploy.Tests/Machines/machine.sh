@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Operates emulated machines on a bridge in a test's sandbox. Machine N has the address 10.77.0.N, and the sandbox .254.
-# Usage: machine.sh network | share | boot N MIB CPUS | run N LINE | forward N PORT...
+# Usage: machine.sh network | share | boot N MIB CPUS | cut N | run N LINE | forward N PORT...
 # GUEST is the folder of guest.sh. SITE takes the disks and consoles, and every machine has SITE/files as /mnt.
 
 set -euo pipefail
@@ -23,7 +23,7 @@ do_network() {
 
 do_share() { mkfs.ext4 -q -O ^has_journal -d files files.img 4G; }
 
-# Without random addresses, QEMU can reuse translated code.
+# A machine keeps its disk through a power cut. Without random addresses, QEMU can reuse translated code.
 # The masked service only loads profiles of programs that do not run here; Docker and containerd load their own.
 do_boot() {
   if [[ ! -f $name.qcow2 ]]; then
@@ -40,6 +40,15 @@ do_boot() {
       systemd.mask=apparmor.service systemd.condition_needs_update=0 \
       systemd.default_device_timeout_sec=900 systemd.hostname=$name \
       ip=10.77.0.$number::10.77.0.254:255.255.255.0:$name:eth0:off" &>> "$name.log" &
+  echo $! > "$name.pid"
+}
+
+do_cut() {
+  local pid
+  pid=$(< "$name.pid")
+  kill -KILL "$pid"
+  while [[ -e /proc/$pid ]]; do sleep 0.1; done
+  if [[ -S $name.ssh ]]; then connect -q -O exit; fi
 }
 
 do_run() { connect "set -eo pipefail; $1"; }
