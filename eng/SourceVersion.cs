@@ -6,11 +6,13 @@ using System.Diagnostics;
 using System.Globalization;
 using System.IO;
 using System.Linq;
+using System.Text.RegularExpressions;
 using Microsoft.Build.Framework;
 
 /// <summary>The version of a source tree. Different contents get different versions, later ones higher.</summary>
 /// <remarks>
 /// 0.5.0                               the commit tagged v0.5.0
+/// 0.5.0-rc.1                          the commit tagged v0.5.0-rc.1; it is above every 0.5.0-dev, also a later one
 /// 0.5.0-dev.20261225181955.g1a2b3c4   any other commit, by its time in UTC; tags and history are not needed
 /// 0.5.0-dev.20261225183010.local1234  changes, or no git data: the newest source file's time, all names' sum
 /// </remarks>
@@ -47,10 +49,15 @@ public sealed class SourceVersion : Microsoft.Build.Utilities.Task
             : Git("--no-optional-locks status --porcelain --untracked-files=normal -- " + Sources) != "";
         var sum = string.Join("\n", files).Aggregate(2166136261, (hash, letter) => (hash ^ letter) * 16777619); // FNV
         Version = isChanged ? $"{Prefix}-dev.{Stamp(newest)}.local{sum}"
-            : (commit.Last() + ",").Contains($"tag: v{Prefix},") ? Prefix
-            : $"{Prefix}-dev.{Stamp(seconds)}.g{commit[1].Substring(0, 7)}";
+            : Tagged(commit.Last()) ?? $"{Prefix}-dev.{Stamp(seconds)}.g{commit[1].Substring(0, 7)}";
         return true;
     }
+
+    /// <summary>The highest version among a commit's references, or null if none is a tag for the prefix.</summary>
+    private string Tagged(string references) =>
+        Regex.Matches(references, $"tag: v({Regex.Escape(Prefix)}(?:-rc\\.([1-9][0-9]{{0,8}}))?)(?:,|$)").Cast<Match>()
+            .OrderBy(tag => tag.Groups[2].Success ? int.Parse(tag.Groups[2].Value) : int.MaxValue)
+            .LastOrDefault()?.Groups[1].Value;
 
     private static string Stamp(long seconds) =>
         DateTimeOffset.FromUnixTimeSeconds(seconds).ToString("yyyyMMddHHmmss", CultureInfo.InvariantCulture);

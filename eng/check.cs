@@ -62,7 +62,8 @@ Step[] steps =
     new("machines", ["comparison", "recordings", "mutants", "windows-disk"]),
 
     new("workflows", ["tools"], IsLong: true),
-    new("arm", ["machines"], IsLong: true),
+    new("rehearsal", ["machines"], IsLong: true),
+    new("arm", ["rehearsal"], IsLong: true),
     new("cluster-mutants", ["arm"], IsLong: true),
     new("starved", ["cluster-mutants"], IsLong: true),
 ];

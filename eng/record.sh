@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Records HEAD as a release for the compatibility tests, and begins the next version. It commits nothing.
 # Usage: eng/record.sh NEXT_VERSION [PROBES]    for example: eng/record.sh 1.3.0
+# Release 1.2.0 gets the name 1.2, and its patch the name 1.2.1. A candidate is not recorded.
 # PROBES is a file with a line for each new command and route, in the form of the last release's interface.txt.
 # Needs the .NET SDK, git, brotli, curl, etcdctl, jq and openssl.
 set -euo pipefail
@@ -17,10 +18,10 @@ for tool in dotnet git brotli curl etcdctl jq openssl; do
   command -v $tool > /dev/null || fail "$tool is not installed."
 done
 version=$(grep -oP '<VersionPrefix>\K[^<]+' Directory.Build.props)
-[[ $next =~ ^[0-9]+\.[0-9]+\.0$ ]] || fail "expected a version such as 1.3.0, found '$next'."
+[[ $next =~ ^(0|[1-9][0-9]*)(\.(0|[1-9][0-9]*)){2}$ ]] || fail "expected a version such as 1.3.0 or 1.2.1, found '$next'."
 printf '%s\n' "$version" "$next" | sort -CuV || fail "expected a version above $version, found $next."
 [[ -z $(git status --porcelain) ]] || fail "the working tree has uncommitted changes."
-[[ $(git tag --points-at HEAD "v$version") ]] || fail "HEAD lacks the tag v$version."
+[[ $(git tag --points-at HEAD "v$version") ]] || fail "HEAD lacks the tag v$version. A candidate is not recorded."
 name=${version%.0}
 commit=$(git rev-parse --short=8 HEAD)
 read -r last_name last_commit < <(tail -n 1 eng/releases.txt)
@@ -71,15 +72,7 @@ list_release() {
   edit README.md "s/0\.1 to $last_name/0.1 to $name/"
   edit docs/formats.md "/^\| $last_name \|/a| $name | 1 to $cluster_version | \`$commit\` |"
   sed -i "s/| not released |\$/| \`$commit\` |/" docs/formats.md
-  edit CHANGELOG.md "s/^## $name(\.0(-dev)?)?$/## $next-dev\n\n## $name\n\nReleased on $(git log -1 --format=%cs)./"
-}
-
-begin_next_version() {
-  edit Directory.Build.props "s/<VersionPrefix>$version/<VersionPrefix>$next/"
-  edit deploy/helm/kvorum/Chart.yaml "s/^version: .*/version: $next-dev/"
-  edit docs/guide/install.md "s/\b(v?)${version//./\\.}/\1$next/g"
-  # A restore would keep the old versions of project references.
-  git ls-files -z '*packages.lock.json' | xargs -0 sed -i "/\"Kvorum/s/\[$version-dev,/[$next-dev,/"
+  edit CHANGELOG.md "s/^## $name(\.0)?(-dev)?$/## $name\n\nReleased on $(git log -1 --format=%cs)./"
 }
 
 record_api() {
@@ -101,8 +94,8 @@ record_interface() {
 
 record_data
 list_release
-begin_next_version
+eng/set-version.sh "$next"
 record_api
 record_interface
 dotnet test --project tests/Kvorum.System.Tests --no-build --filter-method '*.ReleasedDataTests.A_released_*'
-echo "Recorded $name. Use its new API in ReleasedProgram.txt, under '#if SINCE_${name/./_}', and commit."
+echo "Recorded $name. Use its new API in ReleasedProgram.txt, under '#if SINCE_${name//./_}', and commit."

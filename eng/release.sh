@@ -22,10 +22,13 @@ for tool in dotnet objdump dpkg dpkg-deb zip jq helm syft; do
 done
 [[ -z $(ls -A "$target" 2> /dev/null) ]] || fail "'$target' is not empty. Delete it, or name another directory."
 number=${version%%-*}
+tags=$(git tag --points-at HEAD 'v[0-9]*' 2> /dev/null | xargs || true)
+[[ $version != *-dev.*.g* || -z $tags ]] ||
+  fail "expected the tag v$number or v$number-rc.N, found $tags. eng/set-version.sh changes the sources' version."
 # The section of 1.2.0 has the heading "1.2.0-dev", "1.2.0" or "1.2".
 heading=$(grep -m 1 -E "^## ($number(-dev)?|${number%.0})( |$)" CHANGELOG.md) ||
   fail "CHANGELOG.md has no section for $number."
-[[ $version == *-dev* || $heading != *-dev* ]] || fail "remove '-dev' from the heading in CHANGELOG.md before you tag."
+[[ $version != "$number" || $heading != *-dev* ]] || fail "remove '-dev' from the heading in CHANGELOG.md before you tag."
 architecture=$(dpkg --print-architecture)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -73,6 +76,13 @@ make_deb() {
   dpkg-deb --root-owner-group -Zgzip --build "$tree" "$work/release/kvorum_${deb_version}_$architecture.deb" > /dev/null
 }
 
+# The chart's folder runs the image "latest", and a released chart that of its version.
+make_chart() {
+  cp -r deploy/helm/kvorum "$work/chart"
+  sed -i "s/^  tag: latest$/  tag: $version/" "$work/chart/values.yaml"
+  helm package "$work/chart" --version "$version" --app-version "$version" --destination "$work/release" > /dev/null
+}
+
 # An advisory stops a tagged release. A development build only reports it, so that old commits still build.
 check_advisories() {
   local code=0
@@ -109,7 +119,7 @@ END
 }
 
 cp eng/feed.config "$work/release"
-helm package deploy/helm/kvorum --version "$version" --app-version "$version" --destination "$work/release" > /dev/null
+make_chart
 dotnet pack -v quiet -p:PackageOutputPath="$work/release"
 make_site
 dotnet publish src/Kvorum.Cli -c Release -v quiet -o "$work/program"

@@ -209,7 +209,13 @@ step_comparison() {
 
 step_packages() {
   tune_jit
+  campaigns+=(--filter-not-class '*.RehearsalTests')
   run_campaigns Kvorum.Package.Tests
+}
+
+step_rehearsal() {
+  tune_jit
+  run_tests Kvorum.Package.Tests --filter-class '*.RehearsalTests' --ignore-exit-code 8
 }
 
 # Those of every other project that has any.

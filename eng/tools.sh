@@ -110,7 +110,7 @@ from_conda compose docker-compose=5 # Debian 12 has only version 1.
 has syft || from_conda syft syft=1.44 # It writes a release's bills of materials.
 has weed || from_conda seaweedfs seaweedfs=4.18 # An S3 server.
 if [[ " $* " == *" --long "* ]]; then
-  fetch qemu apt_install qemu-user libc6-arm64-cross libstdc++6-arm64-cross
+  fetch "qemu and brotli" apt_install qemu-user libc6-arm64-cross libstdc++6-arm64-cross brotli
   fetch "OpenSSL for arm64" unpack_arm_openssl
   export KVORUM_TEST_ARM64_LIBRARIES="$tools/arm64/usr/lib/aarch64-linux-gnu"
   has actionlint || from_conda actionlint actionlint

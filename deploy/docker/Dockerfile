@@ -1,5 +1,6 @@
 # One node of a cluster, as a program without a shell around it.
 #   docker build -t kvorum -f deploy/docker/Dockerfile .
+# VERSION is the output of eng/version.sh. The build sees no git data, so without it the program reports "-dev".
 ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:10.0
 ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:10.0
 
@@ -9,7 +10,8 @@ RUN command -v gcc > /dev/null \
     || { apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev && rm -rf /var/lib/apt/lists/*; }
 WORKDIR /source
 COPY . .
-RUN dotnet publish src/Kvorum.Cli -c Release -p:PublishAot=true -o /program
+ARG VERSION
+RUN dotnet publish src/Kvorum.Cli -c Release -p:PublishAot=true ${VERSION:+"-p:Version=$VERSION"} -o /program
 
 # To use a program that is already published, replace this stage: --build-context program=out
 FROM scratch AS program
@@ -19,7 +21,14 @@ FROM ${SDK_IMAGE} AS empty
 RUN mkdir /data /links && ln -s kvorum /links/etcd
 RUN mkdir /etcdctl-link && ln -s ../../bin/etcdctl /etcdctl-link/etcdctl
 
-FROM ${BASE_IMAGE} AS node
+FROM ${BASE_IMAGE} AS labelled
+ARG VERSION
+LABEL org.opencontainers.image.title="Kvorum" \
+      org.opencontainers.image.description="A distributed, linearizable key-value store with etcd's API" \
+      org.opencontainers.image.licenses="Apache-2.0" \
+      org.opencontainers.image.version="${VERSION}"
+
+FROM labelled AS node
 COPY --from=program /kvorum /librocksdb.so /usr/local/bin/
 COPY --from=program /THIRD-PARTY-NOTICES.txt /usr/share/doc/kvorum/
 # For charts and operators that start etcd. Its operator keeps the data in /var/lib/etcd, also without a volume.
@@ -47,7 +56,7 @@ RUN command -v nft > /dev/null \
 USER 1654:1654
 
 # A stand-in for etcd's image: it has etcdctl, runs as root, and has no entrypoint, volume or health check.
-FROM ${BASE_IMAGE} AS etcd
+FROM labelled AS etcd
 USER 0:0
 RUN test -x /usr/bin/etcdctl \
     || { apt-get update && apt-get install -y --no-install-recommends etcd-client && rm -rf /var/lib/apt/lists/*; }

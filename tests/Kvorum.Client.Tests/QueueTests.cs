@@ -188,7 +188,7 @@ public sealed class QueueTests(ClusterFixture nodes)
         var context = new AssemblyLoadContext(release);
         Array.ForEach(["Protocol", "Retries"], part => context.LoadFromAssemblyPath($"{folder}/Kvorum.{part}.dll"));
         var library = context.LoadFromAssemblyPath($"{folder}/Kvorum.Client.dll");
-        Assert.Equal(release, library.GetName().Version?.ToString(2));
+        Assert.Equal(ReleasedBuild.VersionOf(release), library.GetName().Version?.ToString(3));
         using var oldClient = (IDisposable)Create(
             library.GetType("Kvorum.Client.KvorumClient"),
             $"Endpoints={string.Join(',', _client.Options.Endpoints)};Timeout=30s");

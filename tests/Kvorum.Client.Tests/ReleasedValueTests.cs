@@ -36,7 +36,7 @@ public sealed class ReleasedValueTests
     {
         var folder = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(release));
         var library = new AssemblyLoadContext(release).LoadFromAssemblyPath($"{folder}/Kvorum.Client.dll");
-        Assert.Equal(release, library.GetName().Version?.ToString(2));
+        Assert.Equal(ReleasedBuild.VersionOf(release), library.GetName().Version?.ToString(3));
         _ = int.TryParse(Environment.GetEnvironmentVariable("KVORUM_TEST_SEED"), out var seed);
         var random = new Random(seed);
         Sample[] samples =

@@ -54,6 +54,19 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
         await GuidePage.RunAsync(sandbox, "One node", WithPodman);
     }
 
+    [Theory]
+    [InlineData("kvorum")]
+    [InlineData("kvorum-etcd")]
+    [Trait("Campaign", "sample")]
+    public async Task An_image_is_labelled_with_the_version_of_its_program(string name)
+    {
+        using var sandbox = await image.StartAsync();
+        var label = await sandbox.RunAsync(
+            $$$"""podman image inspect --format '{{index .Labels "org.opencontainers.image.version"}}' {{{name}}}""");
+
+        Assert.Equal((0, label.Output), await sandbox.RunAsync("kvorum version"));
+    }
+
     [Fact]
     [Trait("Campaign", "sample")]
     public async Task One_failed_health_check_does_not_make_a_container_unhealthy()

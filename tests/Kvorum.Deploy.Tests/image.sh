@@ -97,10 +97,11 @@ make_compose_sdk_image() {
 build() {
   podman build --quiet --network host ${KVORUM_TEST_NATIVE:+--build-context "program=$KVORUM_TEST_NATIVE"} \
     --volume /usr:/usr:ro --volume /etc/ssl:/etc/ssl:ro --volume "$HOME/.nuget:/root/.nuget" \
-    --build-arg SDK_IMAGE=kvorum-test-sdk --build-arg BASE_IMAGE=kvorum-test-base \
+    --build-arg SDK_IMAGE=kvorum-test-sdk --build-arg BASE_IMAGE=kvorum-test-base --build-arg "VERSION=$version" \
     --target "$1" --tag "$2" --file deploy/docker/Dockerfile .
 }
 
+version=$(if [[ ${KVORUM_TEST_NATIVE:-} ]]; then "$KVORUM_TEST_NATIVE/kvorum" version; else eng/version.sh; fi)
 make_sdk_image
 make_base_image
 build node kvorum

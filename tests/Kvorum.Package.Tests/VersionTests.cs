@@ -19,6 +19,8 @@ public sealed class VersionTests
             git clone -q --depth 1 "file://$PWD" ../shallow && ../shallow/eng/version.sh
             git archive --prefix=archive/ HEAD | tar -x && archive/eng/version.sh
             touch -d 2099-01-01T00:00:01Z archive/src/a.cs && archive/eng/version.sh
+            for tag in v7.8.90 v7x8x9 v7.8.9-rc1 v7.8.9-rc.01; do git tag $tag; done && eng/version.sh
+            git tag v7.8.9-rc.10 && git tag v7.8.9-rc.9 && eng/version.sh
             git tag v7.8.9 && eng/version.sh
             git archive --prefix=tagged/ HEAD | tar -x && tagged/eng/version.sh
             touch -d 2099-01-01T00:00:02Z src/new.cs && eng/version.sh
@@ -29,7 +31,10 @@ public sealed class VersionTests
         var lines = output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
         var (commit, edited) = ($"7.8.9-dev.20260102030405.g{lines[0]}", "7.8.9-dev.20990101000002.local");
         Assert.Equal(
-            [commit, commit, commit, "7.8.9-dev.20990101000001.local", "7.8.9", "7.8.9", edited, edited],
+            [
+                commit, commit, commit, "7.8.9-dev.20990101000001.local", commit, "7.8.9-rc.10", "7.8.9", "7.8.9",
+                edited, edited,
+            ],
             lines[1..^1].Select(line => line.Contains("local") ? line.TrimEnd("0123456789".ToCharArray()) : line));
         Assert.Equal(lines[^3], lines[^2]);
         Assert.NotEqual(lines[^2], lines[^1]);

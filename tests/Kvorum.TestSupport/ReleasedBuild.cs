@@ -22,6 +22,9 @@ public static class ReleasedBuild
 
     public static string CommitOf(string release) => Listed.Single(one => one.Name == release).Commit;
 
+    /// <summary>Release 1.2 has the version 1.2.0. The name of a patch is its version.</summary>
+    public static string VersionOf(string release) => Version.Parse(release).Build < 0 ? $"{release}.0" : release;
+
     /// <summary>The highest that the release supports, according to the formats page.</summary>
     public static int ClusterVersionOf(string release) => int.Parse(
         Regex.Match(Repository.Read("docs/formats.md"), $@"\n\| {Regex.Escape(release)} \| (?:1 to )?(\d+) \|")

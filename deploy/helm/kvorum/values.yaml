@@ -10,7 +10,7 @@ replicaCount: 3
 image:
   # Where you pushed the image of `deploy/docker/Dockerfile`.
   repository: kvorum
-  # The image's tag, optionally followed by `@` and a digest.
+  # The image's tag, optionally followed by `@` and a digest. A release's archive has its version here.
   tag: latest
   # `Always`, `IfNotPresent` or `Never`. Empty: Kubernetes' default.
   pullPolicy: ""

@@ -46,7 +46,7 @@ public sealed class UpgradeTests
     public void The_rollback_target_of_each_cluster_version_is_the_first_release_on_the_formats_page()
     {
         var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "formats.md"));
-        var releases = Regex.Matches(page, @"^\| (\d+\.\d+) \| (?:1 to )?(\d+) \|", RegexOptions.Multiline);
+        var releases = Regex.Matches(page, @"^\| (\d+(?:\.\d+)+) \| (?:1 to )?(\d+) \|", RegexOptions.Multiline);
 
         Assert.Equal(ReleasedBuild.All, releases.Select(row => row.Groups[1].Value));
         Assert.All(Enumerable.Range(1, Kv.ClusterVersion.Latest - 1), version => Assert.Equal(
