@@ -64,7 +64,8 @@ make_base_image() {
   chmod 1777 "$root/tmp"
   cp "$(command -v dash)" "$root/bin/sh"
   cp "$(command -v sleep)" "$root/bin" # For the chart's preStop.
-  echo root:x:0:0::/:/bin/sh > "$root/etc/passwd" # BuildKit reads it for USER.
+  echo root:x:0:0::/:/bin/sh > "$root/etc/passwd" # BuildKit reads both for USER.
+  echo root:x:0: > "$root/etc/group"
   install -D "$(command -v nft)" "$root/usr/sbin/nft"
   install -D "$(command -v etcdctl)" "$root/usr/bin/etcdctl"
   local libraries=()
