@@ -18,7 +18,7 @@ for tool in dotnet git brotli curl etcdctl jq openssl; do
   command -v $tool > /dev/null || fail "$tool is not installed."
 done
 version=$(grep -oP '<VersionPrefix>\K[^<]+' Directory.Build.props)
-[[ $next =~ ^(0|[1-9][0-9]*)(\.(0|[1-9][0-9]*)){2}$ ]] || fail "expected a version such as 1.3.0 or 1.2.1, found '$next'."
+[[ $next =~ ^(0|[1-9][0-9]*)(\.(0|[1-9][0-9]*)){2}$ ]] || fail "expected a version such as 1.3.0, found '$next'."
 printf '%s\n' "$version" "$next" | sort -CuV || fail "expected a version above $version, found $next."
 [[ -z $(git status --porcelain) ]] || fail "the working tree has uncommitted changes."
 [[ $(git tag --points-at HEAD "v$version") ]] || fail "HEAD lacks the tag v$version. A candidate is not recorded."

@@ -22,13 +22,15 @@ for tool in dotnet objdump dpkg dpkg-deb zip jq helm syft; do
 done
 [[ -z $(ls -A "$target" 2> /dev/null) ]] || fail "'$target' is not empty. Delete it, or name another directory."
 number=${version%%-*}
-tags=$(git tag --points-at HEAD 'v[0-9]*' 2> /dev/null | xargs || true)
-[[ $version != *-dev.*.g* || -z $tags ]] ||
-  fail "expected the tag v$number or v$number-rc.N, found $tags. eng/set-version.sh changes the sources' version."
+if [[ -e .git && $version == *-dev.*.g* ]] && tag=$(git tag --points-at HEAD | grep -Ex 'v([0-9]+\.){2}[0-9]+(-rc.*)?')
+then
+  fail "expected the tag v$number or v$number-rc.N, found $tag. eng/set-version.sh changes the sources' version."
+fi
 # The section of 1.2.0 has the heading "1.2.0-dev", "1.2.0" or "1.2".
 heading=$(grep -m 1 -E "^## ($number(-dev)?|${number%.0})( |$)" CHANGELOG.md) ||
   fail "CHANGELOG.md has no section for $number."
-[[ $version != "$number" || $heading != *-dev* ]] || fail "remove '-dev' from the heading in CHANGELOG.md before you tag."
+[[ $version != "$number" || $heading != *-dev* ]] ||
+  fail "remove '-dev' from the heading in CHANGELOG.md before you tag."
 architecture=$(dpkg --print-architecture)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -76,10 +78,10 @@ make_deb() {
   dpkg-deb --root-owner-group -Zgzip --build "$tree" "$work/release/kvorum_${deb_version}_$architecture.deb" > /dev/null
 }
 
-# The chart's folder runs the image "latest", and a released chart that of its version.
+# The chart of a tag runs the image of its version.
 make_chart() {
   cp -r deploy/helm/kvorum "$work/chart"
-  sed -i "s/^  tag: latest$/  tag: $version/" "$work/chart/values.yaml"
+  [[ $version == *-dev* ]] || sed -i "s/^  tag: .*/  tag: $version/" "$work/chart/values.yaml"
   helm package "$work/chart" --version "$version" --app-version "$version" --destination "$work/release" > /dev/null
 }
 

@@ -15,6 +15,7 @@ last=$(tail -n 1 eng/releases.txt | cut -d ' ' -f 1)
 [[ $last == *.*.* ]] || last+=.0
 [[ $next =~ ^(0|[1-9][0-9]*)(\.(0|[1-9][0-9]*)){2}$ ]] || fail "expected a version such as 1.2.1, found '$next'."
 printf '%s\n' "$last" "$next" | sort -CuV || fail "expected a version above release $last, found $next."
+[[ $version == "$last" || -z $(git tag --list "v$version") ]] || fail "start at the commit that recorded $version."
 
 sed -i "s/<VersionPrefix>$version/<VersionPrefix>$next/" Directory.Build.props
 sed -i "s/^version: .*/version: $next-dev/" deploy/helm/kvorum/Chart.yaml

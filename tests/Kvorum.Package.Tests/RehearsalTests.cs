@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Kvorum.Package.Tests;
 
-/// <summary>The owner's steps in CONTRIBUTING.md, in a temporary clone. Nothing is published.</summary>
+/// <summary>The release steps of CONTRIBUTING.md, on one branch of a temporary clone. Nothing is published.</summary>
 [Trait("Campaign", "long")]
 public sealed class RehearsalTests : IDisposable
 {
@@ -34,8 +34,9 @@ public sealed class RehearsalTests : IDisposable
         await ReleaseAsync($"{release}-rc.1");
         await RefusesAsync($"eng/record.sh {next}", "A candidate is not recorded");
 
-        await RunAsync($"{FinishChangelog}\ngit commit --all --message release");
+        await RunAsync($"{FinishChangelog}\ngit commit --all --allow-empty --message release");
         await ReleaseAsync($"{release}");
+        await RefusesAsync($"eng/set-version.sh {patch}", "start at the commit that recorded");
         await RecordAsync(next);
 
         await RefusesAsync($"eng/set-version.sh {release}", "expected a version above release");

@@ -19,7 +19,7 @@ internal sealed class ReleaseFiles(string folder) : IDisposable
     public Task<string> RunAsync(string lines) =>
         _user.RunAsync(_user.Home.Path, $"ln -sfn '{folder}' release\n{lines}");
 
-    /// <summary>Follows the installation guide, and starts the README's tour with three nodes of this program.</summary>
+    /// <summary>Follows the installation guide, and starts the README's tour with this program's nodes.</summary>
     public async Task InstallAndTourAsync(string program)
     {
         await RunAsync($"dpkg-deb -x release/*.deb deb\n{UserPages.Commands("docs/guide/install.md", "sha256sum")}");
@@ -61,10 +61,12 @@ internal sealed class ReleaseFiles(string folder) : IDisposable
             dpkg-deb -x release/*.deb deb
             {DebianProgram} version
             helm show chart release/*.tgz | sed -nE 's/^(version|appVersion): //p'
-            helm template release/*.tgz | sed -nE 's/^ +image: "kvorum:(.*)"/\1/p' | uniq
             jq -r .metadata.component.version release/*.cdx.json | uniq
             """);
-        Assert.Equal(Enumerable.Repeat(version, 5), reported.Split('\n'));
+        Assert.Equal(Enumerable.Repeat(version, 4), reported.Split('\n'));
+        Assert.Equal(
+            version.Contains("-dev") ? "latest" : version,
+            await RunAsync("""helm template release/*.tgz | sed -nE 's/^ +image: ".*:(.*)"/\1/p' | uniq"""));
 
         await RunAsync("""
             mkdir unpacked
