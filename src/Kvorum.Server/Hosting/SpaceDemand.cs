@@ -19,7 +19,13 @@ internal sealed class SpaceDemand
     /// <returns>The estimate if this sample ends a window; otherwise null.</returns>
     public long? Add(long dataBytes)
     {
-        (_first, _largest) = _samples == 0 ? (dataBytes, dataBytes) : (_first, Math.Max(_largest, dataBytes));
+        if (_samples == 0)
+        {
+            _first = dataBytes;
+            _largest = dataBytes;
+        }
+
+        _largest = Math.Max(_largest, dataBytes);
         _samples = (_samples + 1) % WindowSamples;
         return _samples > 0
             ? null

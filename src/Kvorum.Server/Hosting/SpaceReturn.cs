@@ -60,7 +60,7 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
 
     /// <summary>Whether the new files fit beside the old ones, and the log can still grow.</summary>
     public static bool HasRoom(long? freeBytes, long neededBytes, ServerOptions options) =>
-        !(freeBytes < neededBytes + (2 * options.WalSegmentBytes));
+        freeBytes is null || freeBytes >= neededBytes + (2 * options.WalSegmentBytes);
 
     public async Task RunAsync(CancellationToken stop)
     {

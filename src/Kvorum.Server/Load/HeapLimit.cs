@@ -50,7 +50,8 @@ internal sealed class HeapLimit(TimeProvider time)
     public static async Task ReturnFreedAsync(ServerOptions options, TimeProvider time, CancellationToken stop)
     {
         var least = Environment.WorkingSet;
-        for (var idle = 0; idle < AgingCollections; idle++)
+        var idle = 0;
+        while (idle < AgingCollections)
         {
             // In the other modes, the application has disabled background collections or asked for none.
             if (GCSettings.LatencyMode is not (GCLatencyMode.Interactive or GCLatencyMode.SustainedLowLatency))
@@ -61,7 +62,12 @@ internal sealed class HeapLimit(TimeProvider time)
             GC.Collect(2, GCCollectionMode.Forced, blocking: false);
             await Task.Delay(TimeSpan.FromSeconds(1), time, stop).ConfigureAwait(false);
             var resident = Environment.WorkingSet;
-            (least, idle) = resident <= least - ReturnedBytesMin ? (resident, -1) : (least, idle);
+            idle++;
+            if (resident <= least - ReturnedBytesMin)
+            {
+                least = resident;
+                idle = 0;
+            }
         }
 
         if (MayCompact(options, GC.GetTotalMemory(forceFullCollection: false), Environment.WorkingSet))
