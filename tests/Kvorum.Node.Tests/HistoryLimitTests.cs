@@ -11,32 +11,30 @@ public sealed class HistoryLimitTests
     private static readonly string Value = new('v', MiB / 8);
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(10);
 
-    [Theory]
-    [InlineData("recent")]
-    [InlineData("version")]
-    [InlineData("live data")]
-    [InlineData("share and retention")]
-    [InlineData("share and much live data")]
-    public async Task No_history_is_dropped(string reason)
-    {
-        var isShare = reason.StartsWith("share", StringComparison.Ordinal);
-        await using var cluster = await TestCluster.StartAsync(1, options => options with
-        {
-            TickInterval = TimeSpan.FromMilliseconds(1),
-            HistoryBytesMax = isShare ? 0 : Limit,
-            MachineShareBytes = isShare ? 8 * MiB : long.MaxValue,
-            RecentHistory = reason is "recent" or "share and much live data" ? TimeSpan.FromHours(1) : Instant,
-            SupportedVersion = reason is "version" ? ClusterVersion.Migration : ClusterVersion.Latest,
-            KeepsAllHistory = reason is "share and retention",
-        });
-        var node = cluster[1];
+    [Fact]
+    public Task The_limit_spares_recent_history() => KeepsHistoryAsync(
+        options => options with { HistoryBytesMax = Limit, RecentHistory = TimeSpan.FromHours(1) },
+        keys: 1, limitsHistory: true);
 
-        await WriteAsync(node, 16 * MiB, keys: reason is "live data" ? 128 : reason.Contains("live") ? 72 : 1);
-        await TestCluster.UntilAsync("two chances to trim", Aged(node));
+    [Fact]
+    public Task The_limit_needs_its_cluster_version() => KeepsHistoryAsync(
+        options => options with { HistoryBytesMax = Limit, SupportedVersion = ClusterVersion.Migration },
+        keys: 1, limitsHistory: false);
 
-        Assert.Equal(0, node.Status.CompactedRevision);
-        Assert.Equal(!isShare && reason is not "version", node.Status.LimitsHistory);
-    }
+    [Fact]
+    public Task Live_data_does_not_count_towards_the_limit() => KeepsHistoryAsync(
+        options => options with { HistoryBytesMax = Limit },
+        keys: 128, limitsHistory: true);
+
+    [Fact]
+    public Task The_share_spares_a_node_that_keeps_all_history() => KeepsHistoryAsync(
+        options => options with { MachineShareBytes = 8 * MiB, KeepsAllHistory = true },
+        keys: 1, limitsHistory: false);
+
+    [Fact]
+    public Task The_share_spares_recent_history_if_live_data_exceeds_it() => KeepsHistoryAsync(
+        options => options with { MachineShareBytes = 8 * MiB, RecentHistory = TimeSpan.FromHours(1) },
+        keys: 72, limitsHistory: false);
 
     [Theory]
     [InlineData(false)]
@@ -113,6 +111,23 @@ public sealed class HistoryLimitTests
 
         Assert.Equal(0, node.Status.KeyCount);
         Assert.InRange(node.Status.CompactedRevision, 0, loaded);
+    }
+
+    /// <summary>Writes four times the limit, and checks that no history is dropped.</summary>
+    private static async Task KeepsHistoryAsync(Func<NodeOptions, NodeOptions> change, int keys, bool limitsHistory)
+    {
+        await using var cluster = await TestCluster.StartAsync(1, options => change(options with
+        {
+            TickInterval = TimeSpan.FromMilliseconds(1),
+            RecentHistory = Instant,
+        }));
+        var node = cluster[1];
+
+        await WriteAsync(node, 4 * Limit, keys);
+        await TestCluster.UntilAsync("two chances to trim", Aged(node));
+
+        Assert.Equal(0, node.Status.CompactedRevision);
+        Assert.Equal(limitsHistory, node.Status.LimitsHistory);
     }
 
     /// <summary>The age of the oldest revision counts the ticks of the trimmer.</summary>
