@@ -4,4 +4,5 @@ Kvorum.Commands.WindowsConsole.Prepare();
 Kvorum.Commands.Client.WindowsKeyFiles.DeleteAtExit();
 Kvorum.Cli.RuntimeSettings.RestartIfIgnored(args);
 Kvorum.Cli.RuntimeSettings.ProvideHome();
+using var signals = new Kvorum.Commands.FirstProcessSignals();
 return await Kvorum.Cli.CommandLine.RunAsync(args);

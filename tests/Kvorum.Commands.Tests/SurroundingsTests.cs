@@ -1,5 +1,8 @@
+using System.Net;
+using System.Net.Sockets;
 using Google.Protobuf.WellKnownTypes;
 using Kvorum.Client;
+using Kvorum.Commands.Locks;
 
 namespace Kvorum.Commands.Tests;
 
@@ -28,6 +31,27 @@ public sealed class SurroundingsTests : IDisposable
 
         Assert.Equal(0, await node.WaitForExitAsync(Wait.Usual));
         Assert.Contains("Stopping: SIGTERM", node.Output, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(KvorumProcess.SigInt, 130)]
+    [InlineData(KvorumProcess.SigTerm, 143)]
+    public async Task A_signal_ends_a_short_command_that_is_the_first_process(int signal, int code)
+    {
+        using var silent = new TcpListener(IPAddress.Loopback, _port);
+        silent.Start();
+        using var container = Contained($"exec \"$0\" get colour --timeout 5m --endpoints 127.0.0.1:{_port}");
+        await Wait.UntilAsync("a connection", 2 * Wait.Usual, silent.Pending);
+        Assert.Equal(code, await SignalFirstProcessAsync(container, signal));
+    }
+
+    [Fact]
+    public async Task A_node_that_is_the_first_process_stops_gracefully()
+    {
+        using var container = Contained(Serve(_port));
+        await PutAsync("127.0.0.1", _port);
+        Assert.Equal(0, await SignalFirstProcessAsync(container, KvorumProcess.SigTerm));
+        Assert.Contains("Stopping: SIGTERM", container.Errors, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -117,7 +141,7 @@ public sealed class SurroundingsTests : IDisposable
     [InlineData(404, "is this a node's client URL?")]
     public async Task An_error_page_is_reported_with_its_likely_cause(int status, string cause)
     {
-        using var response = new HttpResponseMessage((System.Net.HttpStatusCode)status);
+        using var response = new HttpResponseMessage((HttpStatusCode)status);
         using var page = new MemoryStream("<html>"u8.ToArray());
         var reader = new MessageReader<Empty>(response, page, Empty.Parser);
         var error = await Assert.ThrowsAnyAsync<Exception>(
@@ -138,6 +162,15 @@ public sealed class SurroundingsTests : IDisposable
         return await client.PutAsync("colour", "red");
     }
 
+    /// <returns>The exit code.</returns>
+    private async Task<int> SignalFirstProcessAsync(KvorumProcess container, int signal)
+    {
+        var first = ProcessTree.Of(container.Pid).Single(process => process.Id != container.Pid);
+        using var kill = Shell($"kill -{signal} {first.Id}");
+        Assert.Equal(0, await kill.WaitForExitAsync(Wait.Usual));
+        return await container.WaitForExitAsync(Wait.Usual);
+    }
+
     private string ServeBeside(string host) => $"{Serve(_port)} --allow-insecure "
         + $"--initial-cluster n{_port}=http://127.0.0.1:{_port + 1},b=http://{host}:{_port + 3}";
 
@@ -150,6 +183,13 @@ public sealed class SurroundingsTests : IDisposable
             _directory.At("script"),
             ["ip link set lo up", .. files.Select(file => $"mount --bind {file.Name} /etc/{file.Name}"), script]);
         return Shell("exec unshare --net --mount sh -ec '. ./script' \"$0\"");
+    }
+
+    /// <summary>Runs a script as process 1 of its own namespace.</summary>
+    private KvorumProcess Contained(string script)
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "Needs root.");
+        return Shell($"exec unshare --pid --fork --kill-child --mount-proc sh -c '{script}' \"$0\"");
     }
 
     private KvorumProcess Shell(string script)
