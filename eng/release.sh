@@ -31,6 +31,9 @@ heading=$(grep -m 1 -E "^## ($number(-dev)?|${number%.0})( |$)" CHANGELOG.md) ||
   fail "CHANGELOG.md has no section for $number."
 [[ $version != "$number" || $heading != *-dev* ]] ||
   fail "remove '-dev' from the heading in CHANGELOG.md before you tag."
+# A build finds the version itself, but only after the restore, from which kvorum.deps.json takes its versions.
+options=(-v quiet)
+[[ $version == *-dev* ]] || options+=("-p:Version=$version")
 architecture=$(dpkg --print-architecture)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -122,9 +125,9 @@ END
 
 cp eng/feed.config "$work/release"
 make_chart
-dotnet pack -v quiet -p:PackageOutputPath="$work/release"
+dotnet pack "${options[@]}" -p:PackageOutputPath="$work/release"
 make_site
-dotnet publish src/Kvorum.Cli -c Release -v quiet -o "$work/program"
+dotnet publish src/Kvorum.Cli -c Release "${options[@]}" -o "$work/program"
 [[ ! -e $work/program/kvorum.dll ]] || fail "the program is not native: install gcc and libc6-dev."
 [[ $("$work/program/kvorum" version) == "$version" ]] || fail "the sources changed during the build."
 chmod 644 "$work/program/librocksdb.so"
@@ -135,7 +138,8 @@ make_deb
 # The native compiler needs the target's linker, so these archives bring the .NET runtime instead.
 for platform in "${platforms[@]}"; do
   [[ $platform != "linux-$architecture" ]] || continue
-  dotnet publish src/Kvorum.Cli -c Release -v quiet -r "$platform" --self-contained -p:PublishAot=false -o "$work/$platform"
+  dotnet publish src/Kvorum.Cli -c Release "${options[@]}" -r "$platform" --self-contained -p:PublishAot=false \
+    -o "$work/$platform"
   make_archive "$platform" "$work/$platform" "$work/$platform/kvorum.deps.json"
 done
 check_advisories

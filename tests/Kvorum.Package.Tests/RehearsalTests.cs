@@ -87,6 +87,7 @@ public sealed class RehearsalTests : IDisposable
         await RunAsync($"git tag v{version}\neng/release.sh ../{version} win-x64");
         using var files = new ReleaseFiles(_folder.At(version));
         Assert.Equal(version, await files.ReadVersionAsync());
+        Assert.DoesNotContain("-dev", await files.RunAsync("find unpacked -name '*.deps.json' -exec cat {} +"));
         await files.InstallAndTourAsync(ReleaseFiles.ToolProgram);
 
         var commit = await RunAsync("git rev-parse HEAD");
