@@ -17,8 +17,9 @@ public sealed class BenchCommandTests
         string[] common = ["--endpoints", endpoints, "--pids", pids, "--keys", "50", "--clients", "10"];
         foreach (var operation in (string[])["put", "range", "range-local", "txn", "mixed"])
         {
-            var load = await LoadAsync(["--op", operation, "--total", "500", .. common]);
-            Assert.Equal(500, load.GetProperty("calls").GetInt64());
+            // Linux reports CPU time in ticks of 10 ms, and a few hundred local reads take less than one.
+            var load = await LoadAsync(["--op", operation, "--total", "10000", .. common]);
+            Assert.Equal(10_000, load.GetProperty("calls").GetInt64());
             Assert.Empty(load.GetProperty("failures").EnumerateObject());
             Assert.True(load.GetProperty("server_cpu_us_per_call").GetDouble() > 0);
         }
