@@ -22,8 +22,7 @@ for tool in dotnet objdump dpkg dpkg-deb zip jq helm syft; do
 done
 [[ -z $(ls -A "$target" 2> /dev/null) ]] || fail "'$target' is not empty. Delete it, or name another directory."
 number=${version%%-*}
-if [[ -e .git && $version == *-dev.*.g* ]] && tag=$(git tag --points-at HEAD | grep -Ex 'v([0-9]+\.){2}[0-9]+(-rc.*)?')
-then
+if [[ -e .git && $version == *-dev.*.g* ]] && tag=$(git tag --points-at HEAD | grep -E '^v[0-9]{1,2}\.[0-9]'); then
   fail "expected the tag v$number or v$number-rc.N, found $tag. eng/set-version.sh changes the sources' version."
 fi
 # The section of 1.2.0 has the heading "1.2.0-dev", "1.2.0" or "1.2".
