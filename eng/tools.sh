@@ -114,7 +114,6 @@ if [[ " $* " == *" --long "* ]]; then
   fetch "OpenSSL for arm64" unpack_arm_openssl
   export KVORUM_TEST_ARM64_LIBRARIES="$tools/arm64/usr/lib/aarch64-linux-gnu"
   has actionlint || from_conda actionlint actionlint
-  has kubelet kube-proxy || from_conda kubelet kubernetes-node=1.34
   has coredns || from_conda coredns coredns
 fi
 # Before Debian 13, promtool is part of the package prometheus.

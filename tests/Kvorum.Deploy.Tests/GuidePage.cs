@@ -39,12 +39,14 @@ internal static partial class GuidePage
         var from = text.IndexOf($"# {heading}\n", StringComparison.Ordinal);
         Assert.True(from >= 0, $"{page} has no heading '{heading}'.");
         var to = text.IndexOf("\n##", from + 1, StringComparison.Ordinal);
-        return
+        string[] lines =
         [
             .. Examples().Matches(text[from..(to < 0 ? text.Length : to)])
                 .Where(match => match.Groups[1].Value == language)
                 .SelectMany(match => match.Groups[2].Value.Split('\n', StringSplitOptions.RemoveEmptyEntries)),
         ];
+        Assert.True(lines.Length > 0, $"{page} has no example in {language} under '{heading}'.");
+        return lines;
     }
 
     private static async Task PlayAsync(Sandbox sandbox, string line, Func<string, string> translate)

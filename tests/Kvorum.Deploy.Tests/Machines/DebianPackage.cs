@@ -31,7 +31,7 @@ internal static class DebianPackage
             $"This clone lacks commit {commit}.");
         using var source = new TemporaryDirectory();
         await Tool.RunAsync("sh", Repository.Root, "-c", $"git archive {commit} | tar -x -C \"$0\"", source.Path);
-        await MakeAsync(site, "last", source.Path, $"{release}.0", "KVORUM_TEST_LAST_NATIVE");
+        await MakeAsync(site, "last", source.Path, ReleasedBuild.VersionOf(release), "KVORUM_TEST_LAST_NATIVE");
     }
 
     public static Task InstallCurrentAsync(Machine machine) => InstallAsync(machine, "current");

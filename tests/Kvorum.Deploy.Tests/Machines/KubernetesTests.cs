@@ -43,7 +43,9 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
         Assert.Equal(Enumerable.Repeat($"{Image}:new-tag", 3), images.Split(' '));
         await writes.ContinueAfterAsync("the upgrade");
 
-        foreach (var (line, count) in GuidePage.Lines(Page, "Changing the number of members").Zip([5, 3]))
+        var scalings = GuidePage.Lines(Page, "Changing the number of members");
+        Assert.Equal(2, scalings.Length);
+        foreach (var (line, count) in scalings.Zip([5, 3]))
         {
             await FollowAsync(site, line);
             var member = (await UntilReadyAsync(site, count))[0];

@@ -25,6 +25,7 @@ public sealed class PackageTests(Guest guest)
     [Trait("Campaign", "long")]
     public Task The_guides_cluster_survives_an_upgrade_and_faults() => Site.PlayAsync(guest, async site =>
     {
+        Tool.Require("weed", "conda-forge package seaweedfs");
         await DebianPackage.MakeLastAsync(site);
         await DebianPackage.MakeCurrentAsync(site);
         var cluster = await GuideCluster.DeployAsync(site);
@@ -32,11 +33,13 @@ public sealed class PackageTests(Guest guest)
         await UpgradeAsync(cluster);
         await writes.ContinueAfterAsync("the upgrade");
 
+        await cluster.OperateAsync(["kvorum put leased yes --ttl 1h"]);
         var leader = await cluster.FindLeaderAsync();
         foreach (var jump in (string[])["+2hours", "-2hours"])
         {
             await leader.RunAsync($"date --set {jump}");
             await writes.ContinueAfterAsync($"a jump of the leader's clock by {jump}");
+            Assert.Equal("yes", await cluster.OperateAsync(["kvorum get leased"]));
         }
 
         await (await cluster.FindLeaderAsync()).RebootAsync();
@@ -62,10 +65,16 @@ public sealed class PackageTests(Guest guest)
     private static async Task UpgradeAsync(GuideCluster cluster)
     {
         const string Program = "readlink /proc/$(systemctl show kvorum --property MainPID --value)/exe";
+        await cluster.OperateAsync(["kvorum snapshot save ../before-upgrade.db"]);
         await Task.WhenAll(cluster.Machines.Select(DebianPackage.InstallCurrentAsync));
         var leader = await cluster.FindLeaderAsync();
         foreach (var machine in cluster.Machines.OrderBy(machine => machine == leader))
         {
+            if (machine == leader)
+            {
+                await cluster.OperateAsync(["kvorum leader move"]);
+            }
+
             // The package has replaced the program, but must not restart it.
             Assert.EndsWith("(deleted)", await machine.RunAsync(Program), StringComparison.Ordinal);
             await machine.RunAsync("systemctl restart kvorum && sync");

@@ -11,7 +11,11 @@ cat > users.json << END
 {"identities": [{"name": "test", "actions": ["Admin", "Read", "Write", "List"],
   "credentials": [{"accessKey": "$AWS_ACCESS_KEY_ID", "secretKey": "$AWS_SECRET_ACCESS_KEY"}]}]}
 END
-weed -logtostderr server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.peers=none \
+
+# SeaweedFS makes sockets with fixed names in /tmp, so this folder becomes its own /tmp.
+cp "$(command -v weed)" .
+unshare --mount sh -c 'mount --bind . /tmp && cd /tmp && exec ./weed "$@"' sh \
+  -logtostderr server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.peers=none \
   -master.volumeSizeLimitMB=128 -volume.max=32 -volume.minFreeSpace=0 -filer.localSocket=/run/filer.sock \
   -s3 -s3.ip.bind=10.77.0.254 -s3.port.iceberg=0 -s3.config=users.json -s3.localSocket=/run/s3.sock &
 

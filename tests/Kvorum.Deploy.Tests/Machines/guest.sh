@@ -12,7 +12,8 @@ packages=(
   docker.io docker-cli docker-compose docker-buildx apparmor iptables nftables
   containerd containernetworking-plugins conntrack busybox-static
 )
-mmdebstrap --variant=apt --aptopt='Acquire::Retries "5"' --include="${packages[*]}" \
+# Its mounts end with it, also when it is killed.
+unshare --mount mmdebstrap --variant=apt --aptopt='Acquire::Retries "5"' --include="${packages[*]}" \
   trixie root "deb $mirror trixie main"
 
 ssh-keygen -q -t ed25519 -N '' -f key
