@@ -17,8 +17,8 @@ image:
   # Names of Secrets with registry credentials.
   pullSecrets: []
 
-# Other settings of `kvorum serve` by flag name, such as `{engine: rocksdb}`. Those that the chart sets are refused.
 # Give a new release its own `initial-cluster-token`, such as its namespace. Never add, change or remove it later.
+# Other settings of `kvorum serve` by flag name, such as `{engine: rocksdb}`. Those that the chart sets are refused.
 settings: {}
 
 persistence:
