@@ -28,9 +28,13 @@ public sealed class RehearsalTests : IDisposable
         var next = new Version(release.Major, release.Minor + 1, 0);
         await CloneAsync();
 
-        await RunAsync($"git tag v{patch}");
-        await RefusesAsync("eng/release.sh", $"expected the tag v{release} or");
-        await RunAsync($"git tag --delete v{patch}");
+        foreach (var wrong in new[] { $"{patch}", release.ToString(2) })
+        {
+            await RunAsync($"git tag v{wrong}");
+            await RefusesAsync("eng/release.sh", $"expected the tag v{release} or");
+            await RunAsync($"git tag --delete v{wrong}");
+        }
+
         await ReleaseAsync($"{release}-rc.1");
         await RefusesAsync($"eng/record.sh {next}", "A candidate is not recorded");
 
