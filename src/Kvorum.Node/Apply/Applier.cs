@@ -400,6 +400,7 @@ internal sealed class Applier
 
         Report();
         (_metrics.KeysPut, _metrics.KeysDeleted) = _machine.KeysChanged;
+        _metrics.EntriesApplied += span.Length;
         Observer?.Applied(span, _results.AsSpan(0, span.Length), _machine.StateHash);
         foreach (var (i, status) in replaced ?? Enumerable.Empty<(int, CommandStatus)>())
         {
@@ -410,7 +411,6 @@ internal sealed class Applier
         _reads.Applied(_machine.Applied, _completions);
         _completions.Flush();
         Array.Clear(_results, 0, span.Length);
-        _metrics.EntriesApplied += span.Length;
         _metrics.RecordApply(_time.GetElapsedTime(start), isReplay);
         _post(new Applied(_machine.Applied));
         return span.Length;
