@@ -61,9 +61,12 @@ public sealed class AlarmCommandTests
             1, new() { ["DOTNET_GCHeapHardLimit"] = "C000000" }, "--quota-backend-bytes=2GiB");
         var node = await cluster.LeaderAsync();
 
-        var (_, status) = await node.SendAsync(HttpMethod.Get, "/");
-
-        Assert.Contains($"\"engine_bytes_max\":{120 << 20}", status, StringComparison.Ordinal);
+        // The reduction depends on the cluster version, which a new cluster raises after its first election.
+        await Wait.UntilAsync("the reduced quota", Wait.Usual, async () =>
+        {
+            var (_, status) = await node.SendAsync(HttpMethod.Get, "/");
+            return status.Contains($"\"engine_bytes_max\":{120 << 20}", StringComparison.Ordinal);
+        });
         await Wait.UntilAsync("the warning", Wait.Usual, () =>
             Task.FromResult(node.Log.Contains($"Using --quota-backend-bytes {120 << 20}", StringComparison.Ordinal)));
     }
