@@ -16,7 +16,12 @@ public sealed class ContainerImage : IDisposable
         Environment.GetEnvironmentVariable(FolderVariable) is { Length: > 0 } folder ? folder : null;
 
     /// <summary>The program in the image, as one file; there once a machine was started.</summary>
-    public string Program => Path.Combine(_folder ?? throw new InvalidOperationException("Not made yet."), "kvorum");
+    public string Program => Path.Combine(Folder, "kvorum");
+
+    private string Folder => _folder ?? throw new InvalidOperationException("Not made yet.");
+
+    /// <summary>The image that image.sh has built. Compose gives the tag to its own build, without a version.</summary>
+    internal string IdOf(string name) => File.ReadAllText(Path.Combine(Folder, $"{name}.id")).Trim();
 
     /// <summary>A machine on which podman has these images and nothing else.</summary>
     internal async Task<Sandbox> StartAsync()

@@ -61,8 +61,9 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
     public async Task An_image_is_labelled_with_the_version_of_its_program(string name)
     {
         using var sandbox = await image.StartAsync();
+        var id = image.IdOf(name);
         var label = await sandbox.RunAsync(
-            $$$"""podman image inspect --format '{{index .Labels "org.opencontainers.image.version"}}' {{{name}}}""");
+            $$$"""podman image inspect --format '{{index .Labels "org.opencontainers.image.version"}}' {{{id}}}""");
 
         Assert.Equal((0, label.Output), await sandbox.RunAsync("kvorum version"));
     }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes the images of deploy/docker/Dockerfile without a registry, in a store of their own, and takes the program out.
-# Usage: image.sh FOLDER    leaves there: kvorum, its library, containers.conf, storage.conf, and what podman keeps
+# Usage: image.sh FOLDER    leaves there: kvorum, its library, each image's id, and podman's settings and store
 # With KVORUM_TEST_NATIVE, the directory of a published program, the image gets that one and nothing is compiled.
 #
 # The images to start from are made here. That for building is empty: programs, libraries and packages are this machine's,
@@ -99,7 +99,7 @@ build() {
   podman build --quiet --network host ${KVORUM_TEST_NATIVE:+--build-context "program=$KVORUM_TEST_NATIVE"} \
     --volume /usr:/usr:ro --volume /etc/ssl:/etc/ssl:ro --volume "$HOME/.nuget:/root/.nuget" \
     --build-arg SDK_IMAGE=kvorum-test-sdk --build-arg BASE_IMAGE=kvorum-test-base --build-arg "VERSION=$version" \
-    --target "$1" --tag "$2" --file deploy/docker/Dockerfile .
+    --target "$1" --tag "$2" --iidfile "$folder/$2.id" --file deploy/docker/Dockerfile .
 }
 
 version=$(if [[ ${KVORUM_TEST_NATIVE:-} ]]; then "$KVORUM_TEST_NATIVE/kvorum" version; else eng/version.sh; fi)
