@@ -24,6 +24,7 @@ do_network() {
 do_share() { mkfs.ext4 -q -O ^has_journal -d files files.img 4G; }
 
 # A machine keeps its disk through a power cut. Without random addresses, QEMU can reuse translated code.
+# With a thread for each CPU, one can run stale code while another patches the kernel, which then panics.
 # The masked service only loads profiles of programs that do not run here; Docker and containerd load their own.
 do_boot() {
   if [[ ! -f $name.qcow2 ]]; then
@@ -31,7 +32,7 @@ do_boot() {
     ip tuntap add "$name" mode tap
     ip link set "$name" master site up
   fi
-  qemu-system-x86_64 -accel tcg,thread=multi -cpu Westmere -m "$1" -smp "$2" -nodefaults -display none \
+  qemu-system-x86_64 -accel tcg,thread=single -cpu Westmere -m "$1" -smp "$2" -nodefaults -display none \
     -serial "file:$name.console" -device virtio-rng-pci \
     -drive "file=$name.qcow2,if=virtio" -drive file=files.img,if=virtio,format=raw,readonly=on \
     -netdev "tap,id=net,ifname=$name,script=no,downscript=no" \
