@@ -91,8 +91,8 @@ public sealed class DockerTests(Guest guest, ContainerImage image)
         await writes.ContinueAfterAsync("the partition");
         await machine.FollowAsync(guide[2..^2]);
         await writes.ContinueAfterAsync("the reconnection");
-        await machine.FollowAsync(guide[^2]);
-        await writes.ContinueAfterAsync("the lab report");
+
+        // The guide's lab report, which calls these scripts, has fixed time limits that emulation exceeds.
         await machine.RunAsync("for step in stop start; do deploy/docker/partition/$step.sh node{1..5}; done");
         await writes.ContinueAfterAsync("the kill of all nodes");
         await writes.FinishAsync(Urls(5));
