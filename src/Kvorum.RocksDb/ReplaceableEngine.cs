@@ -10,8 +10,8 @@ namespace Kvorum.RocksDb;
 internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 {
     /// <summary>
-    /// How long to wait for open views to close before the database is replaced with files received from a peer. New
-    /// views are blocked during the wait.
+    /// How long to wait for open views to close when the engine is disposed, or before the database is replaced with
+    /// files received from a peer. No new view opens during the wait.
     /// </summary>
     private static readonly TimeSpan ViewWaitMax = TimeSpan.FromSeconds(1);
 
@@ -214,7 +214,19 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 
     public void ScanRecords(RecordTable table, RecordRead read) => _engine.ScanRecords(table, read);
 
-    public void Dispose() => _engine.Dispose();
+    /// <summary>
+    /// Closes the database, so that the caller can reopen or delete the directory. If a view stays open for longer than
+    /// <see cref="ViewWaitMax"/>, this returns, and the database closes with that view.
+    /// </summary>
+    public void Dispose()
+    {
+        var database = _engine.Newest.Database;
+        _engine.Dispose();
+        if (SpinWait.SpinUntil(() => database.Holders == 0, ViewWaitMax))
+        {
+            SpinWait.SpinUntil(() => database.IsClosed);
+        }
+    }
 
     private void Switch(Action switched)
     {

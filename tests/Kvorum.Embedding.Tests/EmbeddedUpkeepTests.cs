@@ -123,6 +123,26 @@ public sealed class EmbeddedUpkeepTests
     }
 
     [Fact]
+    public async Task RocksDB_is_closed_when_a_program_stops_on_the_thread_that_completed_its_read()
+    {
+        await using var programs = new ProgramSet(1);
+        await programs.StartAsync(1, options => options.UseRocksDb());
+        await programs.Client(1).PutAsync("key", "kept", Patient, Cancel);
+
+        await programs.Kvorum(1).GetTextAsync("key", cancel: Cancel).ContinueWith(
+            _ => Task.Run(RestartAsync, Cancel).Wait(Cancel),
+            Cancel, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+
+        Assert.Equal("kept", await programs.Kvorum(1).GetTextAsync("key", cancel: Cancel));
+
+        async Task RestartAsync()
+        {
+            await programs.StopAsync(1);
+            await programs.StartAsync(1, options => options.UseRocksDb());
+        }
+    }
+
+    [Fact]
     public async Task A_new_node_logs_neither_its_name_twice_nor_a_word_about_older_builds()
     {
         await using var programs = new ProgramSet(1);

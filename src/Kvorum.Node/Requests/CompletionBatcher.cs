@@ -207,22 +207,29 @@ internal sealed class CompletionBatcher(
                 var (read, error) = _items[i];
                 _items[i] = default; // Do not let the batch keep a large response alive.
                 error ??= isCorrupt && !read.IsConfirmation ? new ClusterCorruptException() : null;
-                if (error is not null || view is null)
-                {
-                    read.TrySetException(error ?? new NodeStoppedException("it closed before the read ran."));
-                    continue;
-                }
-
+                RangeResult? result = null;
                 try
                 {
-                    read.TrySetResult(read.Query.Execute(view, engine.ResponseBytesMax));
+                    result = error is null && view is not null
+                        ? read.Query.Execute(view, engine.ResponseBytesMax)
+                        : null;
                 }
 #pragma warning disable CA1031 // A query's exception goes to its caller, and the other reads continue.
                 catch (Exception e)
 #pragma warning restore CA1031
                 {
-                    read.TrySetException(e);
+                    error = e;
                 }
+
+                if (i == _count - 1)
+                {
+                    // The caller continues on this thread and may stop the node, which a view would keep from closing.
+                    view?.Dispose();
+                }
+
+                _ = result is null
+                    ? read.TrySetException(error ?? new NodeStoppedException("it closed before the read ran."))
+                    : read.TrySetResult(result);
             }
         }
     }
