@@ -24,7 +24,7 @@ do_network() {
 do_share() { mkfs.ext4 -q -O ^has_journal -d files files.img 4G; }
 
 # A machine keeps its disk through a power cut. Without random addresses, QEMU can reuse translated code.
-# With a thread for each CPU, one can run stale code while another patches the kernel, which then panics.
+# One thread runs all CPUs. With a thread each, a kernel can panic while it patches itself, probably on stale code.
 # The masked service only loads profiles of programs that do not run here; Docker and containerd load their own.
 do_boot() {
   if [[ ! -f $name.qcow2 ]]; then
