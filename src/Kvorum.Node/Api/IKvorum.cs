@@ -162,8 +162,8 @@ public interface IKvorum
 
     /// <summary>
     /// Opens a fixed view of this node's applied state, for reading a large range in parts. Dispose it promptly,
-    /// because the engine keeps deleted data while it exists. A node that stops waits one second for its RocksDB views,
-    /// and a view that is open for longer keeps RocksDB's files open.
+    /// because the engine keeps deleted data while it exists. A node that stops waits up to one second for its RocksDB
+    /// views. A view that is open for longer keeps RocksDB's files open.
     /// </summary>
     /// <exception cref="ClusterCorruptException">An alarm forbids reading.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
