@@ -17,6 +17,11 @@ public static class GeneratedPage
             File.WriteAllText(path, written);
         }
 
-        Assert.True(written == File.ReadAllText(path), $"{file} is out of date: run this test with KVORUM_REWRITE=1.");
+        var (stored, generated) = (File.ReadAllText(path).Split('\n'), written.Split('\n'));
+        var same = stored.AsSpan().CommonPrefixLength(generated);
+        Assert.True(
+            same == stored.Length && same == generated.Length,
+            $"{file} is out of date from line {same + 1}: run this test with KVORUM_REWRITE=1.\n"
+            + $"Stored:    {stored.ElementAtOrDefault(same)}\nGenerated: {generated.ElementAtOrDefault(same)}");
     }
 }

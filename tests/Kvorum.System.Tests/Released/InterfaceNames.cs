@@ -7,11 +7,14 @@ namespace Kvorum.SystemTests.Released;
 /// <summary>Reduces output to the names that programs depend on.</summary>
 internal static class InterfaceNames
 {
+    /// <summary>A node reports these problems when other tests use its disk, so their samples come and go.</summary>
+    private const string DiskProblem = """kvorum_problem\{code="(?:disk-filling|slow-disk)",""";
+
     public static IEnumerable<string> Of(string output) => output switch
     {
         ['{' or '[', ..] when output[1] is not ('+' or '-' or '\'') => OfJson(FirstDocument(output), ""),
         ['#', ..] => Matches(output, @"^# TYPE (\S+) (\w+)", "$1:$2").Concat(
-            Regex.Matches(output, """(?m)^(\w+)\{(?:(\w+)="[^"]*",?)+""").SelectMany(
+            Regex.Matches(output, $$"""(?m)^(?!{{DiskProblem}})(\w+)\{(?:(\w+)="[^"]*",?)+""").SelectMany(
                 sample => sample.Groups[2].Captures.Select(label => $"{sample.Groups[1]}{{{label}}}"))),
         ['{', ..] => Matches(output, "'([a-z_]+)':", "$1"), // A Python dictionary.
         _ => Matches(output, @"(?<=^  |^  -\w, )(--?[a-z][\w-]*)(?: (<))?", "$1$2") // Options in a help text.
