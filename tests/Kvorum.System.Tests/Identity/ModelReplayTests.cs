@@ -36,6 +36,17 @@ public sealed class ModelReplayTests(ITestOutputHelper output)
         }
     }
 
+    [Fact]
+    public void Foreign_disk_is_not_mounted_twice_beside_a_peer_that_knows_its_term()
+    {
+        ModelStep mount = (Act.MountForeignDisk, 0);
+        var world = Operator.Begin(new(IsGrown: true, IsSupervised: false, OldMachines: 0))
+            .Slowly((Act.Stop, 1), (Act.MountForeignDisk, 2));
+
+        Assert.Contains(mount, RealSteps(world, mount));
+        Assert.Empty(RealSteps(world.Slowly(mount), mount));
+    }
+
     private static bool HasOldMachines(int seed) => seed % 3 == 0;
 
     /// <summary>Draws steps whose outcome does not depend on which node is faster.</summary>
@@ -59,10 +70,14 @@ public sealed class ModelReplayTests(ITestOutputHelper output)
     {
         Act.Start or Act.Stop or Act.PowerCut => [step],
         Act.Write when world.Serves(step.Machine) => [step],
-        Act.RollBack when !IsRollBackPredictable(world, step.Machine) => [],
+        _ when IsRollBack(world, step) && !IsRollBackPredictable(world, step.Machine) => [],
         _ when step.IsAccident || step.Act is Act.Join or Act.DropForceFlag => [(Act.Stop, step.Machine), step],
         _ => [],
     };
+
+    /// <summary>A second mount of a foreign disk puts back an old copy of the first.</summary>
+    private static bool IsRollBack(World world, ModelStep step) =>
+        step.Act is Act.RollBack || (step.Act is Act.MountForeignDisk && world.Trace.Contains(step));
 
     /// <summary>
     /// A real peer also detects an old disk by its term, which the model lacks. That decides whether the node may vote,
