@@ -129,11 +129,18 @@ public sealed class EmbeddedUpkeepTests
         await programs.StartAsync(1, options => options.UseRocksDb());
         await programs.Client(1).PutAsync("key", "kept", Patient, Cancel);
 
-        await programs.Kvorum(1).GetTextAsync("key", cancel: Cancel).ContinueWith(
-            _ => Task.Run(RestartAsync, Cancel).Wait(Cancel),
-            Cancel, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        await Wait.UntilAsync("a restart on the thread of a read", Wait.Usual, ReadAndRestartAsync);
 
         Assert.Equal("kept", await programs.Kvorum(1).GetTextAsync("key", cancel: Cancel));
+
+        // A read that has already ended continues on the caller's thread, which holds no view.
+        Task<bool> ReadAndRestartAsync()
+        {
+            var caller = Thread.CurrentThread;
+            return programs.Kvorum(1).GetTextAsync("key", cancel: Cancel).ContinueWith(
+                _ => Thread.CurrentThread != caller && Task.Run(RestartAsync, Cancel).Wait(Timeout.Infinite, Cancel),
+                Cancel, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        }
 
         async Task RestartAsync()
         {

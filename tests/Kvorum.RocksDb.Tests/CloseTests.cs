@@ -7,6 +7,9 @@ namespace Kvorum.RocksDb.Tests;
 /// <summary>A node's engine is disposed while a reader has a view.</summary>
 public sealed class CloseTests : IDisposable
 {
+    /// <summary>The engine's limit of one second, less the resolution of the clock that it uses.</summary>
+    private static readonly TimeSpan ViewWaitMin = TimeSpan.FromSeconds(0.9);
+
     private readonly TestDirectory _directory = new();
 
     public void Dispose() => _directory.Dispose();
@@ -16,10 +19,11 @@ public sealed class CloseTests : IDisposable
     {
         using var engine = _directory.OpenNew();
         using var view = engine.OpenView();
-        var cancel = TestContext.Current.CancellationToken;
-        var disposal = Task.Run(DisposeAndReopen, cancel);
+        Thread? disposer = null;
+        var disposal = Task.Run(DisposeAndReopen, TestContext.Current.CancellationToken);
 
-        await Task.WhenAny(disposal, Task.Delay(100, cancel)); // Time for a Dispose that does not wait to return.
+        SpinWait.SpinUntil(() => disposal.IsCompleted
+            || Volatile.Read(ref disposer)?.ThreadState.HasFlag(System.Threading.ThreadState.WaitSleepJoin) == true);
         view.Dispose();
 
         Assert.Null(await Record.ExceptionAsync(() => disposal));
@@ -27,10 +31,11 @@ public sealed class CloseTests : IDisposable
         void DisposeAndReopen()
         {
             var start = Stopwatch.GetTimestamp();
+            Volatile.Write(ref disposer, Thread.CurrentThread);
             engine.Dispose();
 
             // On a busy machine, the view may outlast the wait.
-            if (Stopwatch.GetElapsedTime(start) < TimeSpan.FromSeconds(0.9))
+            if (Stopwatch.GetElapsedTime(start) < ViewWaitMin)
             {
                 RocksEngine.Open(Path.Combine(_directory.Path, "1"), TestDirectory.Options).Dispose();
             }
@@ -38,15 +43,17 @@ public sealed class CloseTests : IDisposable
     }
 
     [Fact]
-    public void A_view_that_stays_open_does_not_block_Dispose_and_still_reads()
+    public void Dispose_gives_up_on_a_view_that_stays_open_and_the_view_still_reads()
     {
         using var script = new EngineScript(_directory.OpenNew());
         script.Put("key", "kept");
         script.Publish();
         using var view = script.Engine.OpenView();
+        var start = Stopwatch.GetTimestamp();
 
         script.Engine.Dispose();
 
+        Assert.InRange(Stopwatch.GetElapsedTime(start), ViewWaitMin, TimeSpan.MaxValue);
         var found = new RangeQuery("key"u8.ToArray(), default).Execute(view);
         Assert.Equal("kept"u8, Assert.Single(found.Rows).Value.AsSpan());
     }
