@@ -36,12 +36,14 @@ public sealed class ModelReplayTests(ITestOutputHelper output)
         }
     }
 
-    [Fact]
-    public void Foreign_disk_is_not_mounted_twice_beside_a_peer_that_knows_its_term()
+    [Theory]
+    [InlineData(true, nameof(Act.Stop))]
+    [InlineData(false, nameof(Act.RestoreAloneAndIgnore))]
+    public void Foreign_disk_is_not_mounted_twice_beside_one_peer_that_knows_its_term(bool isGrown, string onThird)
     {
         ModelStep mount = (Act.MountForeignDisk, 0);
-        var world = Operator.Begin(new(IsGrown: true, IsSupervised: false, OldMachines: 0))
-            .Slowly((Act.Stop, 1), (Act.MountForeignDisk, 2));
+        var world = Operator.Begin(new(isGrown, IsSupervised: false, OldMachines: 0))
+            .Slowly((Act.MountForeignDisk, 1), (Enum.Parse<Act>(onThird), 2));
 
         Assert.Contains(mount, RealSteps(world, mount));
         Assert.Empty(RealSteps(world.Slowly(mount), mount));
@@ -81,11 +83,12 @@ public sealed class ModelReplayTests(ITestOutputHelper output)
 
     /// <summary>
     /// A real peer also detects an old disk by its term, which the model lacks. That decides whether the node may vote,
-    /// unless no peer runs, or the other two serve and repair it anyway.
+    /// unless no peer runs, or the other two serve one cluster and repair it anyway.
     /// </summary>
     private static bool IsRollBackPredictable(World world, int machine) =>
         !world.Running.Any(other => other != machine)
-        || World.All.All(other => other == machine || world.Serves(other));
+        || (World.All.Except([machine]).ToArray() is [var first, var second] && world.Serves(first)
+            && world.Serves(second) && world.Process(first).Leader == world.Process(second).Leader);
 
     /// <summary>A join that finds no cluster takes a minute, and an old build cannot join a newer cluster.</summary>
     private static bool IsPredictable(World[] ends) => ends.All(end => end.Violation is null
