@@ -7,8 +7,10 @@ namespace Kvorum.SystemTests.Released;
 /// <summary>Reduces output to the names that programs depend on.</summary>
 internal static class InterfaceNames
 {
-    /// <summary>A node reports these problems when other tests use its disk, so their samples come and go.</summary>
-    private const string DiskProblem = """kvorum_problem\{code="(?:disk-filling|slow-disk)",""";
+    /// <summary>A node reports these problems when other tests use its disk, so they come and go.</summary>
+    private const string DiskCodes = "(?:disk-filling|slow-disk)";
+
+    private const string DiskProblem = $$"""kvorum_problem\{code="{{DiskCodes}}",""";
 
     public static IEnumerable<string> Of(string output) => output switch
     {
@@ -45,11 +47,16 @@ internal static class InterfaceNames
     private static IEnumerable<string> Matches(string text, string pattern, string result) =>
         Regex.Matches(text, pattern, RegexOptions.Multiline).Select(match => match.Result(result));
 
+    private static bool IsDiskProblem(JsonElement item) => item.ValueKind is JsonValueKind.Object
+        && item.TryGetProperty("code", out var code) && Regex.IsMatch($"{code}", $"^{DiskCodes}$");
+
     private static IEnumerable<string> OfJson(JsonElement value, string path) => value.ValueKind switch
     {
+        // The forecast exists only while something fills the disk.
+        JsonValueKind.Object when path.EndsWith(".health.disk", StringComparison.Ordinal) => [path],
         JsonValueKind.Object => value.EnumerateObject()
             .SelectMany(field => OfJson(field.Value, $"{path}.{field.Name}")).DefaultIfEmpty(path),
-        JsonValueKind.Array => value.EnumerateArray()
+        JsonValueKind.Array => value.EnumerateArray().Where(item => !IsDiskProblem(item))
             .SelectMany(item => OfJson(item, $"{path}[]")).DefaultIfEmpty($"{path}[]"),
         JsonValueKind.String when $"{value}".StartsWith("urn:", StringComparison.Ordinal) => [$"{path}={value}"],
         JsonValueKind.String => [$"{path}:string"],
