@@ -86,7 +86,7 @@ internal sealed class CrowdRound(
     {
         var isSeries = crowd.Activity is Activity.Series;
         var first = isSeries ? scene.SettledAfter : TimeSpan.Zero;
-        var spread = scene.SettledAfter + TrialTable.Spread - first;
+        var spread = scene.SettledAfter + scene.Spread - first;
         return [.. Enumerable.Range(0, crowd.Clients).Select(number => new Client(
             program, first + (spread * number / crowd.Clients), new Order(isSeries ? Order.Series : Order.Watch)
             {

@@ -56,7 +56,7 @@ internal sealed class Round(
 
     private async Task RunTrialsAsync()
     {
-        Volatile.Write(ref _pausesEnded, Task.Delay(scene.SettledAfter + TrialTable.Spread + TrialTable.PauseMax));
+        Volatile.Write(ref _pausesEnded, Task.Delay(scene.SettledAfter + scene.Spread + TrialTable.PauseMax));
         var starts = Task.WhenAll(_runs.Select(StartAsync));
         await WaitForReportsAsync(scene.FaultTime);
         await starts;

@@ -12,8 +12,14 @@ internal sealed record Scene(BadMember State, bool IsEtcd, bool HasUsers, bool I
     /// <summary>A node judges its own state after 5 s.</summary>
     public TimeSpan SettledAfter => TimeSpan.FromSeconds(IsHealthy ? 0 : 7);
 
+    /// <summary>
+    /// Trials start over this time after the state has settled, so that they do not delay each other. In a fault, half
+    /// of them start before the state has settled.
+    /// </summary>
+    public TimeSpan Spread => TimeSpan.FromSeconds(IsHealthy ? 10 : 2);
+
     /// <summary>How long the fault lasts. An outage outlasts the Go client's attempts.</summary>
-    public TimeSpan FaultTime => SettledAfter + TimeSpan.FromSeconds(IsOutage ? 15 : 10);
+    public TimeSpan FaultTime => SettledAfter + Spread + TimeSpan.FromSeconds(IsOutage ? 13 : 8);
 
     public bool IsOutage => ClusterStates.Outages.Contains(State) || !HasTrials;
 

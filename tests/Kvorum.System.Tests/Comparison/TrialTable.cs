@@ -18,9 +18,6 @@ internal static class TrialTable
 
     private static readonly Pause?[] Pauses = [null, new(1, false), new(1, true), new(4, false), new(4, true)];
 
-    /// <summary>Trials start over this time, so that they do not delay each other.</summary>
-    public static TimeSpan Spread { get; } = TimeSpan.FromSeconds(2);
-
     public static TimeSpan PauseMax { get; } = TimeSpan.FromSeconds(Pauses.Max(pause => pause?.Seconds ?? 0));
 
     /// <param name="calls">The calls that each kind of client can make.</param>
@@ -46,7 +43,7 @@ internal static class TrialTable
 
     /// <summary>Half of the trials start before the state has settled, and half after that.</summary>
     private static TimeSpan StartOf(Scene scene, Random random) => scene.IsHealthy || random.Next(2) == 0
-        ? scene.SettledAfter + (random.NextDouble() * Spread)
+        ? scene.SettledAfter + (random.NextDouble() * scene.Spread)
         : random.NextDouble() * scene.SettledAfter;
 
     private static IEnumerable<Trial> VariantsOf(Trial plain) => !CommonCalls.Contains(plain.Call) ? [plain] :
