@@ -27,6 +27,9 @@ internal static class DiscoveryPods
     /// <summary>The caller must reach the service at the address of its pod.</summary>
     public static async Task CallAsync(Site site)
     {
+        // Under emulation, compiling code again and protecting it would take most of the machine's time.
+        var settings = KvorumProcess.ShortLived.Select(variable => $"--from-literal {variable.Key}={variable.Value}");
+        await site.RunAsync($"kubectl create configmap runtime {string.Join(' ', settings)}");
         await StartAsync(site, "orders", GuidePage.Lines(Page, "The address", "yaml"));
         await StartAsync(site, "shop", []);
         var orders = await FindAddressAsync(site, "orders");
@@ -71,6 +74,7 @@ internal static class DiscoveryPods
             - name: {{name}}
               image: registry.example/kvorum:my-tag
               command: [/mnt/dotnet/dotnet, {{name}}.dll, --Kvorum=http://kvorum:2379]
+              envFrom: [{ configMapRef: { name: runtime } }]
               workingDir: /mnt/{{name}}
               volumeMounts: [{ name: programs, mountPath: /mnt }]
               {{string.Join("\n      ", containerLines)}}

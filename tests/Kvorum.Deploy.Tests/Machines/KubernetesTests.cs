@@ -21,7 +21,11 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
         }
         catch (Exception)
         {
-            site.Report((await site.TryRunAsync("kubectl get pods --output wide; kubectl events | tail -n 40")).Output);
+            site.Report((await site.TryRunAsync("""
+                kubectl get pods --output wide
+                kubectl events | tail -n 40
+                kubectl get pods --output name | xargs -rn 1 timeout 30 kubectl logs --prefix --tail 20
+                """)).Output);
             throw;
         }
     });
@@ -55,8 +59,8 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
         }
 
         await DrainAsync(site, writes);
-        await DiscoveryPods.CallAsync(site);
         await writes.FinishAsync(await UntilReadyAsync(site, 3));
+        await DiscoveryPods.CallAsync(site);
         await site.RunAsync("helm uninstall kvorum --wait --cascade foreground --timeout 20m");
     }
 
