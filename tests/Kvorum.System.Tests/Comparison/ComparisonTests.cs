@@ -15,7 +15,7 @@ public sealed class ComparisonTests
     private const string OldestRelease = "0.5";
 
     /// <summary>Of each scene in a sample.</summary>
-    private const int SampleTrials = 250;
+    private const int SampleTrials = SceneComparison.RoundTrials;
 
     private static readonly string? Chosen = Environment.GetEnvironmentVariable("KVORUM_SCENES");
 
@@ -45,12 +45,16 @@ public sealed class ComparisonTests
             .Where(scene => Regex.IsMatch($"{scene}", Chosen ?? "")).ToList();
         Assert.NotEmpty(scenes);
 
-        // Scenes mostly wait, but an outage also uses all spare CPU time. So outages have a lane of their own.
+        // Scenes that run side by side make each other noisy. Only the short run accepts that, to save time.
+        // There, an outage has its own lane, because it uses all spare CPU time.
         var found = new ConcurrentQueue<string>();
-        await Task.WhenAll(scenes.Index().GroupBy(numbered => numbered.Item.IsOutage).Select(lane =>
-            Parallel.ForEachAsync(
-                lane, new ParallelOptions { MaxDegreeOfParallelism = lane.Key ? 1 : Campaign.Size(sample: 1, full: 2) },
-                async (one, _) => found.Enqueue(await CompareAsync(one.Item, Campaign.Seed + one.Index)))));
+        await Task.WhenAll(scenes.Index().GroupBy(one => !Campaign.IsLong && one.Item.IsOutage).Select(async lane =>
+        {
+            foreach (var (index, scene) in lane)
+            {
+                found.Enqueue(await CompareAsync(scene, Campaign.Seed + index));
+            }
+        }));
 
         var report = string.Concat(found);
         Assert.True(report.Length == 0, $"Compared with {release}, with KVORUM_TEST_SEED={Campaign.Seed}:\n{report}");

@@ -6,8 +6,8 @@ namespace Kvorum.SystemTests.Comparison;
 /// </summary>
 internal sealed class SceneComparison : IAsyncDisposable
 {
-    /// <summary>The most trials that run at once on a side.</summary>
-    private const int RoundTrials = 400;
+    /// <summary>The most trials that run at once on a side. More make an outage noisy on two cores.</summary>
+    public const int RoundTrials = 250;
 
     /// <summary>A suspected difference runs again in so many rounds.</summary>
     private const int Repeats = 3;
@@ -20,8 +20,6 @@ internal sealed class SceneComparison : IAsyncDisposable
     /// quite the same moment, so a difference at one moment alone shows nothing.
     /// </summary>
     private static readonly TimeSpan[] Shifts = [TimeSpan.FromSeconds(-1), TimeSpan.Zero, TimeSpan.FromSeconds(1)];
-
-    private static readonly RoundGate Gate = new();
 
     private readonly Scene _scene;
     private readonly string _release;
@@ -161,17 +159,14 @@ internal sealed class SceneComparison : IAsyncDisposable
         })];
     }
 
-    /// <summary>
-    /// Runs a round on both sides at once, and again while <see cref="Noise"/> asks for that. Such a repetition runs
-    /// alone, because the noise may have come from other scenes.
-    /// </summary>
+    /// <summary>Runs a round on both sides at once, and again while <see cref="Noise"/> asks for that.</summary>
     private async Task<(T[] Old, T[] New)> RunRoundAsync<T>(
         Func<ControlCalls, Task<T[]>> runOld, Func<ControlCalls, Task<T[]>> runNew)
     {
         T[][] sides;
         do
         {
-            sides = await Gate.RunAsync(isAlone: Noise.NeedsRepeat, RunOnceAsync);
+            sides = await RunOnceAsync();
         }
         while (Noise.NeedsRepeat);
         return (sides[0], sides[1]);
