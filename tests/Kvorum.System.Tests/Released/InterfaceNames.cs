@@ -47,8 +47,11 @@ internal static class InterfaceNames
     private static IEnumerable<string> Matches(string text, string pattern, string result) =>
         Regex.Matches(text, pattern, RegexOptions.Multiline).Select(match => match.Result(result));
 
-    private static bool IsDiskProblem(JsonElement item) => item.ValueKind is JsonValueKind.Object
-        && item.TryGetProperty("code", out var code) && Regex.IsMatch($"{code}", $"^{DiskCodes}$");
+    /// <summary>A node's status has an object for each problem. <c>kvorum status</c> lists only the codes.</summary>
+    private static bool IsDiskProblem(JsonElement item, string list) =>
+        list.EndsWith(".problems", StringComparison.Ordinal) && Regex.IsMatch(
+            $"{(item.ValueKind is JsonValueKind.Object && item.TryGetProperty("code", out var code) ? code : item)}",
+            $"^{DiskCodes}$");
 
     private static IEnumerable<string> OfJson(JsonElement value, string path) => value.ValueKind switch
     {
@@ -56,7 +59,7 @@ internal static class InterfaceNames
         JsonValueKind.Object when path.EndsWith(".health.disk", StringComparison.Ordinal) => [path],
         JsonValueKind.Object => value.EnumerateObject()
             .SelectMany(field => OfJson(field.Value, $"{path}.{field.Name}")).DefaultIfEmpty(path),
-        JsonValueKind.Array => value.EnumerateArray().Where(item => !IsDiskProblem(item))
+        JsonValueKind.Array => value.EnumerateArray().Where(item => !IsDiskProblem(item, path))
             .SelectMany(item => OfJson(item, $"{path}[]")).DefaultIfEmpty($"{path}[]"),
         JsonValueKind.String when $"{value}".StartsWith("urn:", StringComparison.Ordinal) => [$"{path}={value}"],
         JsonValueKind.String => [$"{path}:string"],
