@@ -27,7 +27,7 @@ internal static class DiscoveryPods
     /// <summary>The caller must reach the service at the address of its pod.</summary>
     public static async Task CallAsync(Site site)
     {
-        // Under emulation, compiling code again and protecting it would take most of the machine's time.
+        // These pods serve few calls, so the emulated CPU need not optimize their code or protect it.
         var settings = KvorumProcess.ShortLived.Select(variable => $"--from-literal {variable.Key}={variable.Value}");
         await site.RunAsync($"kubectl create configmap runtime {string.Join(' ', settings)}");
         await StartAsync(site, "orders", GuidePage.Lines(Page, "The address", "yaml"));
