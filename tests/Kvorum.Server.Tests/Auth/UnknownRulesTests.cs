@@ -1,6 +1,5 @@
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Hosting;
-using Kvorum.Server.Tests.Lab;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Auth;
@@ -88,14 +87,16 @@ public sealed class UnknownRulesTests
             await PutAsync("filler", new string('v', 700_000));
         }
 
-        // The watch begins before n1, which has kept its commit index, is elected again.
-        await cluster.Nodes.Servers[1].StopAsync();
-        await LabCluster.WaitAsync("no leader", () => cluster.Nodes.Servers[0].Node.Status.Leader is null);
+        // n3 runs alone until it has created the watch, so it cannot know yet that it is behind.
+        await Task.WhenAll(cluster.Nodes.Servers.Select(server => server.StopAsync()));
         await cluster.StartNodeAsync(3);
         var request = new { create_request = new { key = Base64("watched"), start_revision = 1 } };
         using var watch = await cluster.SendAsync(null, "POST /v3/watch", request, node: 3);
         using var lines = new StreamReader(await watch.Content.ReadAsStreamAsync(Cancel));
         Assert.Contains("\"created\":true", await lines.ReadLineAsync(Cancel), StringComparison.Ordinal);
+
+        await cluster.StartNodeAsync(1);
+        await cluster.StartNodeAsync(2);
         Assert.Contains(Base64("watched"), await lines.ReadLineAsync(Cancel), StringComparison.Ordinal);
 
         // With two of three nodes running, a stall of either costs the leader and the write in flight.
