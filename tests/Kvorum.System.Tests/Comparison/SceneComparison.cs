@@ -6,7 +6,7 @@ namespace Kvorum.SystemTests.Comparison;
 /// </summary>
 internal sealed class SceneComparison : IAsyncDisposable
 {
-    /// <summary>The most trials that run at once on a side. More make an outage noisy on two cores.</summary>
+    /// <summary>The most trials that run at once on a side. It limits the load of a round.</summary>
     public const int RoundTrials = 250;
 
     /// <summary>A suspected difference runs again in so many rounds.</summary>

@@ -48,10 +48,11 @@ internal static class InterfaceNames
         Regex.Matches(text, pattern, RegexOptions.Multiline).Select(match => match.Result(result));
 
     /// <summary>A node's status has an object for each problem. <c>kvorum status</c> lists only the codes.</summary>
-    private static bool IsDiskProblem(JsonElement item, string list) =>
-        list.EndsWith(".problems", StringComparison.Ordinal) && Regex.IsMatch(
-            $"{(item.ValueKind is JsonValueKind.Object && item.TryGetProperty("code", out var code) ? code : item)}",
-            $"^{DiskCodes}$");
+    private static bool IsDiskProblem(JsonElement item, string list)
+    {
+        var code = item.ValueKind is JsonValueKind.Object && item.TryGetProperty("code", out var field) ? field : item;
+        return list.EndsWith(".problems", StringComparison.Ordinal) && Regex.IsMatch($"{code}", $"^{DiskCodes}$");
+    }
 
     private static IEnumerable<string> OfJson(JsonElement value, string path) => value.ValueKind switch
     {
