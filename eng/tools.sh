@@ -10,8 +10,7 @@ has() {
 
 # Node.js as web/package.json asks for it.
 has_node() {
-  has npm && node -e 'const [a, b] = process.versions.node.split(".").map(Number); process.exit(a > 20 || (a === 20 && b >= 19) ? 0 : 1)' \
-    2> /dev/null
+  has npm && node -e 'process.exit(+(parseInt(process.versions.node) < 26))' 2> /dev/null
 }
 
 # Runs a command that uses the network, up to three times. Without the tool, the whole run fails.
@@ -103,7 +102,7 @@ from_conda() {
 }
 
 install_packages
-has_node || from_conda node nodejs=22 # Debian 12's is too old for the dashboard's tools.
+has_node || from_conda node nodejs=26 # Debian 12's is too old for the dashboard's tools.
 has kube-apiserver kube-controller-manager kubectl helm ||
   from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4
 from_conda compose docker-compose=5 # Debian 12 has only version 1.
