@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Transactions;
 
@@ -101,7 +102,7 @@ internal sealed record JsonValue(
         var base64 = WithOnly("base64").Required("base64");
         try
         {
-            return Convert.FromBase64String(base64.ToText());
+            return Convert.FromBase64String(Base64Text.ClearUnusedBits(base64.ToText()));
         }
         catch (FormatException)
         {

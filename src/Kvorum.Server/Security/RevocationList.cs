@@ -50,7 +50,7 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
             var blocks = Content.Split("-----BEGIN X509 CRL-----")[1..];
             var lists = blocks.Length == 0
                 ? Split(Encoding.Latin1.GetBytes(Content))
-                : blocks.Select(block => Convert.FromBase64String(block.Split("-----")[0]));
+                : blocks.Select(block => Convert.FromBase64String(Base64Text.ClearUnusedBits(block.Split("-----")[0])));
             return [.. lists.SelectMany(EntriesOf)];
         }
         catch (Exception error) when (error is AsnContentException or FormatException or CryptographicException)

@@ -52,7 +52,8 @@ internal sealed class ArchiveKey(byte[] secret)
         var text = string.Concat(UserInputText.Clean(saved).Where(letter => !char.IsWhiteSpace(letter)));
         var key = new byte[KeyBytes];
         return text.Length == 2 * KeyBytes && text.All(char.IsAsciiHexDigit) ? Convert.FromHexString(text)
-            : Convert.TryFromBase64String(text, key, out var length) && length == KeyBytes ? key
+            : Convert.TryFromBase64String(Base64Text.ClearUnusedBits(text), key, out var length) && length == KeyBytes
+            ? key
             : throw new FormatException(
                 "expected a key of 32 bytes in hexadecimal or base64, as 'openssl rand -hex 32' prints, found "
                 + (text.Length == 0 ? "an empty file" : $"{text.Length} other characters"));

@@ -111,6 +111,7 @@ public sealed class ArchiveInputTests
         byte[][] forms =
         [
             key, Encoding.UTF8.GetBytes($"{Hex.ToUpperInvariant()}\r\n"),
+            Encoding.UTF8.GetBytes($"{Convert.ToBase64String(key)[..^2]}9="), // Its last two bits belong to no byte.
             [.. Encoding.Unicode.Preamble, .. Encoding.Unicode.GetBytes($"\"{Convert.ToBase64String(key)}\"\r\n")],
         ];
 

@@ -169,7 +169,7 @@ internal static class MessageJsonReader
 
             var text = json.GetString()!.Replace('-', '+').Replace('_', '/').TrimEnd('=');
             var padded = text.PadRight((text.Length + 3) / 4 * 4, '=');
-            if (Convert.TryFromBase64String(padded, bytes, out count))
+            if (Convert.TryFromBase64String(Base64Text.ClearUnusedBits(padded), bytes, out count))
             {
                 return UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, count));
             }
