@@ -10,4 +10,8 @@ public sealed class LibraryTests
         Assert.StartsWith("rocksdb_", RocksLibrary.FunctionMissingFrom(NativeLibrary.GetMainProgramHandle()));
         Assert.Null(RocksLibrary.Missing);
     }
+
+    /// <summary>RocksDB writes this report to a C++ stream. See <see cref="CppRuntime"/>.</summary>
+    [Fact]
+    public void The_library_can_format_numbers() => Assert.Equal(0, PerfCounters.Sum("number_async_seek"));
 }

@@ -7,7 +7,7 @@ internal static class PerfCounters
 {
     private const int CountsOnly = 2;
 
-    private static readonly nint Library = NativeLibrary.Load("rocksdb", typeof(RocksEngine).Assembly, null);
+    private static readonly nint Library = LoadLibrary();
 
     private delegate nint Create();
 
@@ -24,6 +24,12 @@ internal static class PerfCounters
         Function<Call>("rocksdb_free")(report);
         Function<Call>("rocksdb_perfcontext_destroy")(context);
         return names.Sum(name => long.Parse(counters.Single(pair => pair[0] == name)[1], null));
+    }
+
+    private static nint LoadLibrary()
+    {
+        RocksLibrary.EnsureLoaded();
+        return NativeLibrary.Load("rocksdb", typeof(RocksEngine).Assembly, null);
     }
 
     private static T Function<T>(string name) =>

@@ -50,6 +50,7 @@ public static class RocksLibrary
 
     private static nint Find()
     {
+        CppRuntime.Share();
         foreach (var name in Names())
         {
             if (!NativeLibrary.TryLoad(name, typeof(RocksLibrary).Assembly, searchPath: null, out var handle))

@@ -1,0 +1,29 @@
+using System.Runtime.InteropServices;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>Keeps RocksDB from using parts of two C++ runtimes.</summary>
+internal static unsafe class CppRuntime
+{
+    /// <summary>
+    /// Makes the system's libstdc++ visible to all libraries, if the process has loaded it. Call it before loading
+    /// RocksDB.
+    /// </summary>
+    /// <remarks>
+    /// The bundled RocksDB contains its own libstdc++. glibc shares that copy's unique symbols, such as the ids of
+    /// locale facets, with any other copy, but shares its functions only with a visible one. The launcher of .NET 11
+    /// leaves the system's copy invisible. With that mixture, RocksDB's streams fail at the first number they format.
+    /// </remarks>
+    public static void Share()
+    {
+        const int Lazy = 0x1, NoLoad = 0x4, Global = 0x100;
+        if (OperatingSystem.IsLinux()
+            && NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "dlopen", out var open))
+        {
+            fixed (byte* name = "libstdc++.so.6\0"u8)
+            {
+                _ = ((delegate* unmanaged<byte*, int, nint>)open)(name, Lazy | NoLoad | Global);
+            }
+        }
+    }
+}
