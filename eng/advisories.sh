@@ -37,7 +37,7 @@ while read -r project name version; do
   echo "<PackageReference Include='$name' Version='[$version]' />" >> "projects/$project/references"
 done < packages.txt
 for project in projects/*; do
-  echo "<Project Sdk='Microsoft.NET.Sdk'><PropertyGroup><TargetFramework>net10.0</TargetFramework></PropertyGroup>
+  echo "<Project Sdk='Microsoft.NET.Sdk'><PropertyGroup><TargetFramework>net11.0</TargetFramework></PropertyGroup>
     <ItemGroup>$(cat "$project/references")</ItemGroup></Project>" > "$project/audit${project#*/}.csproj"
 done
 echo "<Solution>$(printf '<Project Path="%s" />' projects/*/*.csproj)</Solution>" > audit.slnx

@@ -131,7 +131,7 @@ dotnet publish src/Kvorum.Cli -c Release "${options[@]}" -o "$work/program"
 [[ $("$work/program/kvorum" version) == "$version" ]] || fail "the sources changed during the build."
 chmod 644 "$work/program/librocksdb.so"
 make_archive "linux-$architecture" "$work/program" \
-  "src/Kvorum.Cli/bin/Release/net10.0/linux-${architecture/amd64/x64}/kvorum.deps.json"
+  "src/Kvorum.Cli/bin/Release/net11.0/linux-${architecture/amd64/x64}/kvorum.deps.json"
 make_deb
 
 # The native compiler needs the target's linker, so these archives bring the .NET runtime instead.

@@ -40,8 +40,7 @@ need() {
 }
 
 need_node() {
-  need "Node.js 20.19 or later" \
-    node -e 'const [a, b] = process.versions.node.split("."); process.exit(+(a * 100 + +b < 2019))'
+  need "Node.js 26 or later" node -e 'process.exit(+(parseInt(process.versions.node) < 26))'
 }
 
 # Programs that run for seconds optimize only their hottest code.
@@ -54,7 +53,7 @@ tune_sdk() {
 }
 
 # run_tests PROJECT ARGUMENT...
-run_tests() { "tests/$1/bin/${build:-Debug}/net10.0/$1" "${report[@]}" "${@:2}"; }
+run_tests() { "tests/$1/bin/${build:-Debug}/net11.0/$1" "${report[@]}" "${@:2}"; }
 
 # run_campaigns PROJECT...    Exit code 8 says that all tests were skipped, which eng/check.cs judges.
 run_campaigns() {
@@ -127,7 +126,7 @@ step_mutants_build() {
   dotnet build --no-restore -v quiet tests/Kvorum.Simulator.Tests -c Release -p:Mutants=true
   cp -r "$(dirname "$debug")" "$RESULTS/mutated"
   for patches in tests/Mutants/*/; do
-    cp "tests/Kvorum.Simulator.Tests/bin/mutants/Release/net10.0/$(basename "$patches").dll" "$RESULTS/mutated"
+    cp "tests/Kvorum.Simulator.Tests/bin/mutants/Release/net11.0/$(basename "$patches").dll" "$RESULTS/mutated"
   done
 }
 
@@ -273,7 +272,7 @@ step_wine() {
   if is_long; then publish_for win-x64 samples/ShopConfig -o "$RESULTS/shop"; fi
   KVORUM_TEST_EMULATOR=wine KVORUM_TEST_TARGET=$RESULTS/windows/kvorum.exe \
     KVORUM_TEST_SAMPLE=$RESULTS/shop/ShopConfig.exe \
-    eng/wine.sh tests/Kvorum.Platform.Tests/bin/Debug/net10.0/Kvorum.Platform.Tests "${report[@]}" "${campaigns[@]}"
+    eng/wine.sh tests/Kvorum.Platform.Tests/bin/Debug/net11.0/Kvorum.Platform.Tests "${report[@]}" "${campaigns[@]}"
 }
 
 step_arm() {
@@ -314,8 +313,8 @@ if [[ -f $RESULTS/images/kvorum ]]; then export KVORUM_TEST_IMAGES=$RESULTS/imag
 export SharedCompilationId=${RESULTS##*/}-$step MSBUILDDISABLENODEREUSE=1 # No step stops another's servers.
 export KVORUM_TEST_CPU=$RESULTS KVORUM_MUTANTS=$RESULTS/mutated/kvorum.dll
 export DOTNET_EnableWriteXorExecute=0 # Short processes skip the cost of protecting compiled code.
-report=(--report-xunit-trx --results-directory "$RESULTS" --no-progress --no-ansi)
-debug=$PWD/src/Kvorum.Cli/bin/Debug/net10.0/kvorum
+report=(--report-xunit-trx --results-directory "$RESULTS" --progress off --no-ansi)
+debug=$PWD/src/Kvorum.Cli/bin/Debug/net11.0/kvorum
 kvorum=${KVORUM_PROGRAM:-$debug}
 
 trap finish EXIT

@@ -26,13 +26,13 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x # The newest SDK. global.json names only the oldest that works.
+          dotnet-version: 11.0.x # The newest SDK. global.json names only the oldest that works.
       - run: dotnet restore # Not locked: the lock files name packages of one SDK version.
       - run: dotnet build --no-restore -p:RunAnalyzers=true
       - name: Run clusters of real processes
         run: dotnet test --project tests/Kvorum.Platform.Tests --no-build --filter-trait Campaign=sample
         env:
-          KVORUM_TEST_TARGET: ${{ github.workspace }}/src/Kvorum.Cli/bin/Debug/net10.0/kvorum${{ runner.os == 'Windows' && '.exe' || '' }}
+          KVORUM_TEST_TARGET: ${{ github.workspace }}/src/Kvorum.Cli/bin/Debug/net11.0/kvorum${{ runner.os == 'Windows' && '.exe' || '' }}
       - run: dotnet test --no-build
       - run: dotnet pack
       - run: dotnet tool install Kvorum.Tool --prerelease --source out/nuget/kvorum-packages --tool-path out/tool
@@ -58,7 +58,7 @@ jobs:
           fetch-depth: 0 # The compatibility tests build earlier releases.
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.401 # The restore is locked, so this must be the SDK that wrote the lock files.
+          dotnet-version: 11.0.100 # The restore is locked, so this must be the SDK that wrote the lock files.
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

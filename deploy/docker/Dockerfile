@@ -1,8 +1,8 @@
 # One node of a cluster, as a program without a shell around it.
 #   docker build -t kvorum -f deploy/docker/Dockerfile .
 # VERSION is the output of eng/version.sh. The build sees no git data, so without it the program reports "-dev".
-ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:10.0
-ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:10.0
+ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:11.0
+ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:11.0
 
 FROM ${SDK_IMAGE} AS build
 ENV DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1

@@ -71,7 +71,7 @@ internal static class ThreeShops
                     return false;
                 }
 
-                await Task.WhenAny(asked, Task.Delay(LookInterval));
+                await asked.WaitAsync(LookInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
 
@@ -131,7 +131,8 @@ internal static class ThreeShops
         }
 
         var all = Task.WhenAll(shops.Select(shop => shop.WaitForExitAsync()));
-        if (await Task.WhenAny(all, Task.Delay(StopMax)) != all)
+        await all.WaitAsync(StopMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!all.IsCompleted)
         {
             foreach (var shop in shops)
             {

@@ -145,7 +145,7 @@ internal static partial class Help
         kvorum sim --scenario kvorum-sim-42.txt
         kvorum verify cluster --minutes 10 --engine rocksdb
         kvorum verify simulation --seeds 2000
-        kvorum verify determinism --seeds 100 --other ../Debug/net10.0/kvorum.dll
+        kvorum verify determinism --seeds 100 --other ../Debug/net11.0/kvorum.dll
         kvorum verify mutants --mutants 1-24  # needs a build with -p:Mutants=true
         kvorum watch greeting
         kvorum watch settings/ --prefix --from 1 --output json

@@ -1,5 +1,5 @@
 // Tests mostly wait for their processes, so four classes fit on two cores.
-[assembly: CollectionBehavior(MaxParallelThreads = 4)]
+[assembly: Xunit.v3.Parallelization(MaxThreads = 4)]
 
 namespace Kvorum.Client.Tests;
 

@@ -97,8 +97,10 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
         using var host = builder.Build();
 
         await host.StartAsync();
-        await host.WaitForShutdownAsync().WaitAsync(Wait.Usual);
+        var failure = await Assert.ThrowsAsync<InvalidOperationException>(
+            () => host.WaitForShutdownAsync().WaitAsync(Wait.Usual));
 
+        Assert.Equal("The job fails on purpose.", failure.Message);
         Assert.NotNull(await _client.GetAsync($"{_name}/token"));
         await CandidatesAsync(0);
     }

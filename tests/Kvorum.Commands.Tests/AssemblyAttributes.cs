@@ -1,3 +1,3 @@
 // The slowest tests wait for archives and timeouts, so four classes fit on two cores.
-[assembly: CollectionBehavior(MaxParallelThreads = 4)]
+[assembly: Xunit.v3.Parallelization(MaxThreads = 4)]
 [assembly: NeedsLinux("these tests use its paths and file modes")]

@@ -1,2 +1,2 @@
 // Tests mostly wait for elections and timeouts, so four classes fit on two cores.
-[assembly: CollectionBehavior(MaxParallelThreads = 4)]
+[assembly: Xunit.v3.Parallelization(MaxThreads = 4)]

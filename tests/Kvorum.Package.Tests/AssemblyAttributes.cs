@@ -1,4 +1,4 @@
 [assembly: NeedsLinux("these tests run the manual's commands in bash")]
 
 // The nodes and the compiler share few cores.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: Xunit.v3.Parallelization(Mode = Xunit.Sdk.ParallelMode.None)]

@@ -64,7 +64,7 @@ public sealed class DevelopmentToolTests(PackageFeed feed)
         await Tool.DotnetAsync(tests, "add", "reference", $"{shop}/shop.csproj");
         await Tool.DotnetAsync(tests, "build", Tool.CompilerServer);
 
-        var output = await Tool.DotnetAsync($"{tests}/bin/Debug/net10.0", "tests.dll");
+        var output = await Tool.DotnetAsync($"{tests}/bin/Debug/net11.0", "tests.dll");
 
         Assert.Equal("""{"tea":1}{"tea":1}{"tea":1}""", output);
         Assert.False(Directory.Exists($"{shop}/kvorum-data"));
@@ -123,7 +123,7 @@ public sealed class DevelopmentToolTests(PackageFeed feed)
         await File.WriteAllTextAsync($"{folder}/shop.csproj", $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
-                <TargetFramework>net10.0</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <RunAnalyzers>false</RunAnalyzers>
               </PropertyGroup>

@@ -22,15 +22,15 @@ public sealed partial class ExampleTests(PackageFeed feed)
 
     /// <summary>The frameworks that users of the integrations already have.</summary>
     private const string Frameworks = """
-        <PackageReference Include="Aspire.Hosting.Orleans" Version="13.6.5" />
+        <PackageReference Include="Aspire.Hosting.Orleans" Version="17.0.0" />
         <PackageReference Include="Grpc.HealthCheck" Version="2.85.0" />
         <PackageReference Include="Grpc.Net.ClientFactory" Version="2.85.0" />
-        <PackageReference Include="Microsoft.Extensions.Caching.Hybrid" Version="10.0.0" />
-        <PackageReference Include="Microsoft.Extensions.Http.Resilience" Version="10.11.1" />
-        <PackageReference Include="Microsoft.Extensions.ServiceDiscovery.Yarp" Version="10.11.1" />
+        <PackageReference Include="Microsoft.Extensions.Caching.Hybrid" Version="11.0.1" />
+        <PackageReference Include="Microsoft.Extensions.Http.Resilience" Version="11.1.0" />
+        <PackageReference Include="Microsoft.Extensions.ServiceDiscovery.Yarp" Version="11.1.0" />
         <PackageReference Include="Microsoft.FeatureManagement" Version="4.8.0" />
         <PackageReference Include="Microsoft.Orleans.Server" Version="10.4.2" />
-        <PackageReference Include="Nerdbank.MessagePack" Version="1.3.88" />
+        <PackageReference Include="Nerdbank.MessagePack" Version="1.4.104" />
         """;
 
     [Fact]
@@ -42,7 +42,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
         await File.WriteAllTextAsync(Path.Combine(folder, "examples.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
-                <TargetFramework>net10.0</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <OutputType>Library</OutputType>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <Nullable>enable</Nullable>

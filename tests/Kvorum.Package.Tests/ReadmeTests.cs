@@ -121,7 +121,7 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
     private KvorumProcess StartSample(string name)
     {
         var settings = $"--port {(name == "ShopGateway" ? _gatewayPort : _shopPort)} --data '{_user.Home.At(name)}'";
-        var built = Repository.At($"samples/{name}/bin/Debug/net10.0/{name}");
+        var built = Repository.At($"samples/{name}/bin/Debug/net11.0/{name}");
         return !Campaign.IsLong && File.Exists(built)
             ? _user.Start(_user.Home.Path, $"exec '{built}' {settings}")
             : _user.Start(feed.Clone, $"exec {NewUser.AsBuilt} {Run}--project samples/{name} -- {settings}");

@@ -20,6 +20,7 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
                 <TargetFramework>net10.0</TargetFramework>
+                <RollForward>Major</RollForward>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <InvariantGlobalization>true</InvariantGlobalization>
                 <GenerateDependencyFile>false</GenerateDependencyFile>

@@ -39,7 +39,9 @@ public sealed class ClusterTests
         {
             var leader = await nodes.LeaderAsync();
             var writing = nodes.WriteAsync(20, 100);
-            await Task.WhenAny(writing, Task.Delay(kill * 5)); // The kill meets a different step each time.
+            var delay = TimeSpan.FromMilliseconds(kill * 5); // The kill meets a different step each time.
+            await writing.WaitAsync(delay).ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             nodes.Kill(leader);
             await writing;
             if (kill == 1)

@@ -1,2 +1,2 @@
 // Tests mostly wait for elections and leases, so six classes fit on two cores.
-[assembly: CollectionBehavior(MaxParallelThreads = 6)]
+[assembly: Xunit.v3.Parallelization(MaxThreads = 6)]

@@ -91,6 +91,6 @@ public sealed class JsonLeaderTests
 
             return false;
         });
-        return JsonDocument.Parse(answer).RootElement;
+        return JsonElement.Parse(answer);
     }
 }

@@ -23,7 +23,7 @@ export interface Cluster {
 
 /** The program to test: KVORUM_PROGRAM, else the Debug build of this checkout. */
 export function program(): string {
-  const built = join(import.meta.dirname, '../../src/Kvorum.Cli/bin/Debug/net10.0/kvorum');
+  const built = join(import.meta.dirname, '../../src/Kvorum.Cli/bin/Debug/net11.0/kvorum');
   const path = process.env.KVORUM_PROGRAM ?? built;
   if (!existsSync(path)) throw new Error(`Expected the program at ${path}. Build it: dotnet build src/Kvorum.Cli`);
   return path;

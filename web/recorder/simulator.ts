@@ -104,7 +104,7 @@ export class Simulator {
 }
 
 function program(): string {
-  const path = process.env.KVORUM_MUTANTS ?? join(import.meta.dirname, '../../src/Kvorum.Cli/bin/mutants/Release/net10.0/kvorum.dll');
+  const path = process.env.KVORUM_MUTANTS ?? join(import.meta.dirname, '../../src/Kvorum.Cli/bin/mutants/Release/net11.0/kvorum.dll');
   if (!existsSync(path)) throw new Error(`Expected ${path}. Build it: dotnet build src/Kvorum.Cli -c Release -p:Mutants=true`);
   return path;
 }

@@ -54,7 +54,8 @@ internal static class Failover
         for (var attempt = 0; attempt < AttemptsMax; attempt++)
         {
             // Waiting first gives the signal time to take effect, so the failed leader cannot commit the put.
-            await Task.WhenAny(written.Task, Task.Delay(AttemptInterval));
+            await ((Task)written.Task).WaitAsync(AttemptInterval)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (written.Task.IsCompleted)
             {
                 return;

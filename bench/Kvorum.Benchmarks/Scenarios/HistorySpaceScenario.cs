@@ -28,7 +28,8 @@ internal static class HistorySpaceScenario
             var clock = Stopwatch.StartNew();
             var writing = OverwriteAsync(node, megabytes, rate);
             var (memory, disk) = (0.0, 0.0);
-            while (await Task.WhenAny(writing, Task.Delay(250)) != writing)
+            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
+            while (await Task.WhenAny(writing, timer.WaitForNextTickAsync().AsTask()) != writing)
             {
                 (memory, disk) = (Math.Max(memory, MemoryOf(node)), Math.Max(disk, DiskOf(node)));
             }

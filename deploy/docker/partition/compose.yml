@@ -27,8 +27,8 @@ services:
       dockerfile: deploy/docker/Dockerfile
       target: lab
       args:
-        SDK_IMAGE: ${SDK_IMAGE:-mcr.microsoft.com/dotnet/sdk:10.0}
-        BASE_IMAGE: ${BASE_IMAGE:-mcr.microsoft.com/dotnet/runtime-deps:10.0}
+        SDK_IMAGE: ${SDK_IMAGE:-mcr.microsoft.com/dotnet/sdk:11.0}
+        BASE_IMAGE: ${BASE_IMAGE:-mcr.microsoft.com/dotnet/runtime-deps:11.0}
     hostname: node1
     labels: { kvorum.node: node1 }
     ports: ["127.0.0.1:8080:8080"]

@@ -24,7 +24,7 @@ internal static class AuthCommand
     {
         if ((await auth.ListUsersAsync(cancel).ConfigureAwait(false)).Contains(AuthClient.Root))
         {
-            await Console.Error.WriteLineAsync("The user root exists and keeps its password.").ConfigureAwait(false);
+            Console.Error.WriteLine("The user root exists and keeps its password.");
         }
         else
         {

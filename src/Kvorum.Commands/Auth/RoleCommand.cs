@@ -41,9 +41,8 @@ internal static class RoleCommand
             await auth.GrantPermissionAsync(parsed.Role(), access, range(parsed), cancel).ConfigureAwait(false);
             if (parsed.GetRequiredValue<string>("KEY").Contains('*', StringComparison.Ordinal))
             {
-                await Console.Error.WriteLineAsync(
-                    "Warning: '*' is not a wildcard. To cover all keys below 'shop/', grant 'shop/' with --prefix.")
-                    .ConfigureAwait(false);
+                Console.Error.WriteLine(
+                    "Warning: '*' is not a wildcard. To cover all keys below 'shop/', grant 'shop/' with --prefix.");
             }
         });
     }

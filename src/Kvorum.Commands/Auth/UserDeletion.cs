@@ -56,7 +56,7 @@ internal static class UserDeletion
         AuthVerb.Print(parsed, ["OK"], result);
         if (note.Length > 0)
         {
-            await Console.Error.WriteLineAsync(note).ConfigureAwait(false);
+            Console.Error.WriteLine(note);
         }
 
         return ExitCode.Done;
@@ -85,9 +85,8 @@ internal static class UserDeletion
         }
         catch (KvorumClientException)
         {
-            await Console.Error.WriteLineAsync(
-                "The user was deleted, but may still hold leases. Repeat the command as a user with the role root.")
-                .ConfigureAwait(false);
+            Console.Error.WriteLine(
+                "The user was deleted, but may still hold leases. Repeat the command as a user with the role root.");
             throw;
         }
     }

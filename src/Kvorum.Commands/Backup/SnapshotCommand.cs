@@ -124,9 +124,8 @@ internal static class SnapshotCommand
         Print(format, path, revision, bytes);
         if (link is not null)
         {
-            await Console.Error.WriteLineAsync(
-                $"The snapshot replaced a symbolic link; its target {UserInputText.Quote(link)} is unchanged.")
-                .ConfigureAwait(false);
+            Console.Error.WriteLine(
+                $"The snapshot replaced a symbolic link; its target {UserInputText.Quote(link)} is unchanged.");
         }
     }
 
@@ -142,10 +141,10 @@ internal static class SnapshotCommand
 
         if (progress.OmitsHistory)
         {
-            await Console.Error.WriteLineAsync(
+            Console.Error.WriteLine(
                 $"Warning: the snapshot has all keys and leases, but no history before revision {revision}: old "
-                + "versions of lists would make it too large. Set or shorten --auto-compaction-retention on the nodes.")
-                .ConfigureAwait(false);
+                + "versions of lists would make it too large. Set or shorten --auto-compaction-retention on the "
+                + "nodes.");
         }
 
         return revision;

@@ -32,9 +32,8 @@ internal static class CheckCommand
 
             foreach (var node in result.Ignored)
             {
-                await Console.Error.WriteLineAsync(
-                    $"{node.Title} does not respond and is not a member's address; remove it from --endpoints.")
-                    .ConfigureAwait(false);
+                Console.Error.WriteLine(
+                    $"{node.Title} does not respond and is not a member's address; remove it from --endpoints.");
             }
 
             var format = parsed.Format();

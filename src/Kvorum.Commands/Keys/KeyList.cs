@@ -109,9 +109,8 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
         Terminal.Output().Write(table);
         if (printed < count)
         {
-            await Console.Error.WriteLineAsync(string.Create(
-                CultureInfo.InvariantCulture, $"{printed:N0} of {count:N0} keys; '--limit {count}' shows all."))
-                .ConfigureAwait(false);
+            Console.Error.WriteLine(string.Create(
+                CultureInfo.InvariantCulture, $"{printed:N0} of {count:N0} keys; '--limit {count}' shows all."));
         }
     }
 

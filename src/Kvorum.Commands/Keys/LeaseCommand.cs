@@ -134,7 +134,7 @@ internal static class LeaseCommand
             }
             catch (KvorumClientException e) when (e is not KvorumRefusedException && renewed.Elapsed < left)
             {
-                await Console.Error.WriteLineAsync($"Renewal failed; retrying: {e.Message}").ConfigureAwait(false);
+                Console.Error.WriteLine($"Renewal failed; retrying: {e.Message}");
                 await Task.Delay(RetryPause, stop).ConfigureAwait(false);
                 continue; // Retry, because the lease has not expired yet.
             }

@@ -39,8 +39,7 @@ internal static class WatchCommand
             var next = await NextRevisionAsync(cluster, range, stop).ConfigureAwait(false);
             var start = parsed.GetValue(from) ?? next;
             var options = new WatchOptions { FromRevision = start, WithPrevious = parsed.GetValue(previous) };
-            await Console.Error.WriteLineAsync($"Watching from revision {start}; press Ctrl-C to stop.")
-                .ConfigureAwait(false);
+            Console.Error.WriteLine($"Watching from revision {start}; press Ctrl-C to stop.");
             await PrintAsync(cluster, cluster.Watch(range, options), parsed.GetRequiredValue(output), stop)
                 .ConfigureAwait(false);
         }));
@@ -88,15 +87,15 @@ internal static class WatchCommand
             if (watcher.IsConnected != wasConnected)
             {
                 wasConnected = !wasConnected;
-                await Console.Error.WriteLineAsync(wasConnected
+                Console.Error.WriteLine(wasConnected
                     ? "Watch reconnected; no changes were missed."
-                    : "Watch disconnected; retrying.").ConfigureAwait(false);
+                    : "Watch disconnected; retrying.");
             }
 
             var causes = wasConnected ? [] : await FindCausesAsync(options, end).ConfigureAwait(false);
             foreach (var cause in causes.Except(told))
             {
-                await Console.Error.WriteLineAsync(cause).ConfigureAwait(false);
+                Console.Error.WriteLine(cause);
             }
 
             told = causes;

@@ -52,8 +52,7 @@ internal static class DeadLettersCommand
             else if (letters.Count > shown)
             {
                 var remedy = shown < LimitMax ? "Raise --limit." : "'kvorum ls' lists all keys under NAME/dead/.";
-                await Console.Error.WriteLineAsync($"Incomplete: the queue has more dead letters. {remedy}")
-                    .ConfigureAwait(false);
+                Console.Error.WriteLine($"Incomplete: the queue has more dead letters. {remedy}");
             }
 
             return ExitCode.Done;
@@ -114,10 +113,9 @@ internal static class DeadLettersCommand
                 .ConfigureAwait(false);
             if (items.Items.Count == 0)
             {
-                await Console.Error.WriteLineAsync(
+                Console.Error.WriteLine(
                     $"The queue {UserInputText.Quote(name)} is empty or does not exist. 'kvorum queues' lists the "
-                    + "others.")
-                    .ConfigureAwait(false);
+                    + "others.");
             }
         }
         catch (KvorumRefusedException e) when (e.IsAccessError)
@@ -201,8 +199,7 @@ internal static class DeadLettersCommand
         }
         catch (KvorumClientException) when (requeued > 0)
         {
-            await Console.Error.WriteLineAsync($"Dead letters requeued before this error: {requeued}")
-                .ConfigureAwait(false);
+            Console.Error.WriteLine($"Dead letters requeued before this error: {requeued}");
             throw;
         }
 

@@ -33,10 +33,9 @@ internal static class ListingCommands
             ]));
         foreach (var one in listing.Items.Where(one => one.Partial || one.Count > one.Contenders.Count))
         {
-            await Console.Error.WriteLineAsync(one.Partial
+            Console.Error.WriteLine(one.Partial
                 ? $"Incomplete: {Shown(one.Name)}/ has too many keys to tell who holds it."
-                : $"Incomplete: {Shown(one.Name)} has {one.Count - one.Contenders.Count} more contenders.")
-                .ConfigureAwait(false);
+                : $"Incomplete: {Shown(one.Name)} has {one.Count - one.Contenders.Count} more contenders.");
         }
 
         return End("locks", listing.Next);
@@ -58,15 +57,13 @@ internal static class ListingCommands
         ]);
         foreach (var one in listing.Items.Where(one => one.Partial))
         {
-            await Console.Error.WriteLineAsync(
-                $"Incomplete: {Shown(one.Name)} has more keys than were counted, and may have an older item.")
-                .ConfigureAwait(false);
+            Console.Error.WriteLine(
+                $"Incomplete: {Shown(one.Name)} has more keys than were counted, and may have an older item.");
         }
 
         if (format == OutputFormat.Table && listing.Items.Any(one => one.Dead > 0))
         {
-            await Console.Error.WriteLineAsync("'kvorum dead-letters list NAME' shows a queue's dead letters.")
-                .ConfigureAwait(false);
+            Console.Error.WriteLine("'kvorum dead-letters list NAME' shows a queue's dead letters.");
         }
 
         return End("queues", listing.Next);

@@ -43,9 +43,9 @@ internal static class LeaderCommand
             var code = Print(answer, parsed.Format(), leader => $"{leader} is the leader.");
             if (NodeResponse.Read<LeaderReport>(answer.Body).Preferred is { } preferred)
             {
-                await Console.Error.WriteLineAsync(
+                Console.Error.WriteLine(
                     $"{preferred} has a higher leader priority, so leadership will move there in a few seconds if it "
-                    + "is healthy. To prevent that, change --leader-priority.").ConfigureAwait(false);
+                    + "is healthy. To prevent that, change --leader-priority.");
             }
 
             return code;

@@ -43,8 +43,8 @@ internal static class MemberCommand
                 }
 
                 (report, body) = local;
-                await Console.Error.WriteLineAsync(
-                    $"No quorum: this list comes from {report.Node} alone and may be stale.").ConfigureAwait(false);
+                Console.Error.WriteLine(
+                    $"No quorum: this list comes from {report.Node} alone and may be stale.");
             }
 
             Print(parsed.Format(), report, body);

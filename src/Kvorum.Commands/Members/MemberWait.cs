@@ -91,8 +91,7 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
         }
         catch (Exception e) when (e is CommandFailedException or KvorumRefusedException)
         {
-            await Console.Error.WriteLineAsync($"Warning: the end of the change is not confirmed: {e.Message}")
-                .ConfigureAwait(false);
+            Console.Error.WriteLine($"Warning: the end of the change is not confirmed: {e.Message}");
             return false;
         }
     }

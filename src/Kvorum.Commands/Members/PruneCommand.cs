@@ -38,8 +38,7 @@ internal static class PruneCommand
             string[] skipped = [.. unwanted.Except(removed)];
             if (skipped.Length > 0)
             {
-                await Console.Error.WriteLineAsync($"Skipping names that are not members: {ListOf(skipped)}.")
-                    .ConfigureAwait(false);
+                Console.Error.WriteLine($"Skipping names that are not members: {ListOf(skipped)}.");
             }
 
             for (var done = 0; !isDryRun && done < removed.Length; done++)

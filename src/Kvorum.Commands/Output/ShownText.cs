@@ -36,7 +36,7 @@ internal static class ShownText
             }
             else
             {
-                shown.Append(rune.ToString());
+                shown.Append(rune);
             }
 
             bytes = bytes[length..];

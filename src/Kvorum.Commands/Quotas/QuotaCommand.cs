@@ -100,7 +100,7 @@ internal static class QuotaCommand
         var warnings = await setting.ConfigureAwait(false);
         foreach (var warning in warnings)
         {
-            await Console.Error.WriteLineAsync($"Warning: {ByteText.Shown(warning)}").ConfigureAwait(false);
+            Console.Error.WriteLine($"Warning: {ByteText.Shown(warning)}");
         }
 
         return AuthVerb.Print(parsed, ["OK"], new JsonObject { ["ok"] = true, ["warnings"] = warnings.ToJson() });

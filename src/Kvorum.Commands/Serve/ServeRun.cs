@@ -125,8 +125,8 @@ internal static class ServeRun
         if (removal is not null)
         {
             await StopAsync(server, log).ConfigureAwait(false);
-            await Task.WhenAny(stop, Task.Delay(settings.Server.JoinsAutomatically ? RejoinPause : TimeSpan.Zero))
-                .ConfigureAwait(false);
+            await ((Task)stop).WaitAsync(settings.Server.JoinsAutomatically ? RejoinPause : TimeSpan.Zero)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw new CommandFailedException(ExitCode.Failed, $"kvorum serve: {removal}");
         }
 

@@ -88,8 +88,7 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
             catch (KvorumUnavailableException)
             {
                 Used = null;
-                await Console.Error.WriteLineAsync($"{name} is unavailable; using any node.")
-                    .ConfigureAwait(false);
+                Console.Error.WriteLine($"{name} is unavailable; using any node.");
             }
         }
 

@@ -29,7 +29,7 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command r
             history.Add(line);
             if (hadNoProblem && history.Problem is { } problem)
             {
-                await Console.Error.WriteLineAsync(problem).ConfigureAwait(false);
+                Console.Error.WriteLine(problem);
             }
 
             await RunAsync(line, cancel).ConfigureAwait(false);

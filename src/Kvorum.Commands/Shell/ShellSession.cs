@@ -105,7 +105,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
             .ConfigureAwait(false);
         if (found is null && KeyCalls.PrefixHint("get", key) is { } hint)
         {
-            await Console.Error.WriteLineAsync(Shown(hint)).ConfigureAwait(false);
+            Console.Error.WriteLine(Shown(hint));
         }
 
         return found is null ? Missing(key) : Say($"Value \"{Shown(found.Value)}\" found in store");
@@ -178,7 +178,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
 
         foreach (var copy in missing)
         {
-            await Console.Error.WriteLineAsync($"{copy.Node} did not respond: {copy.Problem}").ConfigureAwait(false);
+            Console.Error.WriteLine($"{copy.Node} did not respond: {copy.Problem}");
         }
 
         return dump.Copies.Count == 0 ? ExitCode.Unavailable : missing.Length > 0 ? ExitCode.Failed : ExitCode.Done;

@@ -23,11 +23,11 @@ internal static class TxnCommand
         {
             if (!Console.IsInputRedirected)
             {
-                await Console.Error.WriteLineAsync(
+                Console.Error.WriteLine(
                     """
                     Enter conditions such as mod("key") = "0", success operations such as put key value, and failure
                     operations. Separate the three parts with blank lines, and finish with Ctrl-D.
-                    """).ConfigureAwait(false);
+                    """);
             }
 
             var (plan, transaction) = Prepare(await ValueInput.ReadAsync("-", cancel).ConfigureAwait(false));

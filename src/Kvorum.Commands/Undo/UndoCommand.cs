@@ -112,9 +112,9 @@ internal sealed class UndoCommand
         preview.Print(parsed.Format() == OutputFormat.Table ? Console.Out : Console.Error, prefix);
         if (File.Exists(path))
         {
-            await Console.Error.WriteLineAsync(
+            Console.Error.WriteLine(
                 $"Without --dry-run, the interrupted undo in {path} would resume instead. Remove that file to "
-                + "make the changes above.").ConfigureAwait(false);
+                + "make the changes above.");
         }
 
         if (plan is null || preview.Count == 0)
@@ -124,9 +124,9 @@ internal sealed class UndoCommand
 
         if (!hasFile)
         {
-            await Console.Error.WriteLineAsync(
+            Console.Error.WriteLine(
                 "The current directory is not writable, so there is no plan file. If this undo is interrupted, repeat "
-                + $"it with --to {plan.Target}.").ConfigureAwait(false);
+                + $"it with --to {plan.Target}.");
         }
 
         await (parsed.GetValue(_yes) ? Task.CompletedTask : AskAsync(stop)).ConfigureAwait(false);
@@ -222,7 +222,7 @@ internal sealed class UndoCommand
 
     private static async Task AskAsync(CancellationToken stop)
     {
-        await Console.Error.WriteAsync("Make these changes? [y/N] ").ConfigureAwait(false);
+        Console.Error.Write("Make these changes? [y/N] ");
         var answer = await Task.Run(Console.ReadLine, CancellationToken.None).WaitAsync(stop).ConfigureAwait(false);
         if (UserInputText.Clean(answer ?? "").ToUpperInvariant() is not ("Y" or "YES"))
         {
@@ -262,8 +262,7 @@ internal sealed class UndoCommand
             var advice = plan.FilePath is null
                 ? $"Repeat the command with --to {plan.Target} to finish."
                 : $"Repeat the command to resume from {plan.FilePath}.";
-            await Console.Error.WriteLineAsync($"Stopped after {plan.Tally.Total} of {plan.Count} changes. {advice}")
-                .ConfigureAwait(false);
+            Console.Error.WriteLine($"Stopped after {plan.Tally.Total} of {plan.Count} changes. {advice}");
             throw;
         }
 

@@ -75,7 +75,7 @@ internal sealed class ClusterMonitor(NodeStatus status, UpOutput output, Task st
                 return;
             }
 
-            await Task.WhenAny(stop, Task.Delay(PollInterval)).ConfigureAwait(false);
+            await stop.WaitAsync(PollInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -178,7 +178,7 @@ internal sealed class ProcessSupervisor
     /// </summary>
     private async Task RepeatIfRemovedAsync(LocalNode node, SupervisorRequest request)
     {
-        await Task.WhenAny(node.Exited, Task.Delay(RemovedExitMax)).ConfigureAwait(false);
+        await node.Exited.WaitAsync(RemovedExitMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (node.WasRemoved)
         {
             _requests.Writer.TryWrite(request);

@@ -224,7 +224,7 @@ internal static class UpRun
                     + string.Join(", ", nodes.Select(node => node.LogPath)));
             }
 
-            await Task.WhenAny(stop, Task.Delay(PollInterval)).ConfigureAwait(false);
+            await stop.WaitAsync(PollInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         return null;
@@ -265,7 +265,8 @@ internal static class UpRun
         }
 
         var all = Task.WhenAll(nodes.Select(node => node.Exited));
-        if (await Task.WhenAny(all, Task.Delay(StopMax)).ConfigureAwait(false) != all)
+        await all.WaitAsync(StopMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!all.IsCompleted)
         {
             UpOutput.Killing(nodes.Where(node => !node.Exited.IsCompleted));
             foreach (var node in nodes)

@@ -44,8 +44,8 @@ internal static class OptionCheck
         RequireCertificate("listen-client-http-urls", options.ClientPort.HttpUrls, options.ClientTls, TlsFlags.Clients);
         RequireCertificate("listen-metrics-urls", options.ClientPort.MetricsUrls, options.ClientTls, TlsFlags.Clients);
 
-        // .NET 10 accepts at most TLS 1.2 on macOS (dotnet/runtime#1979). The program also runs on later runtimes.
-        if (OperatingSystem.IsMacOS() && Environment.Version.Major <= 10)
+        // On macOS, .NET 10 and 11 serve at most TLS 1.2 (dotnet/runtime#1979). A later runtime may serve more.
+        if (OperatingSystem.IsMacOS() && Environment.Version.Major <= 11)
         {
             RequireServiceWithoutTls13(options);
         }

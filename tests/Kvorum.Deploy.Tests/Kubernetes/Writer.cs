@@ -16,8 +16,9 @@ internal sealed class Writer(Release release)
         do
         {
             await client.PutAsync($"key/{_count++}", "x");
+            await running.WaitAsync(Pace).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-        while (await Task.WhenAny(running, Task.Delay(Pace)) != running);
+        while (!running.IsCompleted);
 
         await running;
     }

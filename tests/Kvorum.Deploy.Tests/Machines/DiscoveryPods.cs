@@ -8,7 +8,7 @@ internal static class DiscoveryPods
     private const string Page = "docs/guide/discovery.md";
 
     /// <summary>That sample has every library that the guide's programs need.</summary>
-    private static readonly string Libraries = Repository.At("samples/ShopGateway/bin/Debug/net10.0");
+    private static readonly string Libraries = Repository.At("samples/ShopGateway/bin/Debug/net11.0");
 
     /// <summary>Puts both programs and the runtime among the site's files.</summary>
     public static async Task BuildAsync(Site site)
@@ -50,7 +50,7 @@ internal static class DiscoveryPods
         await File.WriteAllTextAsync(project.At($"{name}.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
-                <TargetFramework>net10.0</TargetFramework>
+                <TargetFramework>net11.0</TargetFramework>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <InvariantGlobalization>true</InvariantGlobalization>
                 <UseAppHost>false</UseAppHost>

@@ -182,7 +182,7 @@ public sealed class DashboardStreamTests
         var (status, text) = await cluster.GetAsync(1, "/dashboard/recording");
         Assert.Equal(200, status);
         var lines = text.Split('\n', StringSplitOptions.RemoveEmptyEntries)
-            .Select(line => JsonDocument.Parse(line).RootElement).ToArray();
+            .Select(line => JsonElement.Parse(line)).ToArray();
         Assert.Equal("recording", lines[0].GetProperty("kvorum").GetString());
         Assert.Equal("cluster", lines[0].GetProperty("source").GetString());
         var events = lines[1..];

@@ -45,6 +45,7 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
         {
             """{"key":"+/8","rangeEnd":"/A==","limit":"1","sortOrder":"DESCEND","keysOnly":true}""",
             """{"key":"-_8=","range_end":"_A","limit":1,"sort_order":2,"keys_only":true,"unknown":{"a":[1]}}""",
+            """{"key":"+/9="}""", // Its last two bits belong to no byte.
         })
         {
             var (status, answer) = await PostAsync("/v3/kv/range", body);
@@ -182,7 +183,7 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
     private static async Task<JsonElement> NextAsync(StreamReader lines)
     {
         var line = await lines.ReadLineAsync(GrpcClient.Cancel).AsTask().WaitAsync(Peers.TestNode.Patience);
-        return JsonDocument.Parse(line ?? "").RootElement.GetProperty("result");
+        return JsonElement.Parse(line ?? "").GetProperty("result");
     }
 
     private async Task<(int Status, JsonElement Body)> PostAsync(string path, string body)
@@ -191,6 +192,6 @@ public class EtcdGatewayTests(EtcdNodeFixture node)
         content.Headers.ContentType = null; // None is required.
         using var response = await node.Http.PostAsync(node.Url(path), content, GrpcClient.Cancel);
         var text = await response.Content.ReadAsStringAsync(GrpcClient.Cancel);
-        return ((int)response.StatusCode, JsonDocument.Parse(text).RootElement);
+        return ((int)response.StatusCode, JsonElement.Parse(text));
     }
 }

@@ -97,7 +97,7 @@ internal sealed class LabCluster : IAsyncDisposable
         using var answer = await SendAsync(node, method, "/lab" + path, json);
         var text = await answer.Content.ReadAsStringAsync(Cancel);
         Assert.True(answer.IsSuccessStatusCode, $"{method} {path} {json}: {(int)answer.StatusCode} {text}");
-        return JsonDocument.Parse(text).RootElement.Clone();
+        return JsonElement.Parse(text);
     }
 
     public Task<JsonElement> BreakAsync(string json, int at = 1) => LabAsync(at, "POST", "/faults", json);

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Http.Json;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests.Rest;

@@ -92,7 +92,7 @@ public sealed class RestListTests
         }
 
         var items = await ItemsOf(host, $"/v1/kv?sort={sort}");
-        var found = items.Select(item => JsonDocument.Parse(item).RootElement.GetProperty("key").GetString());
+        var found = items.Select(item => JsonElement.Parse(item).GetProperty("key").GetString());
         Assert.Equal(keys, string.Join(' ', found));
     }
 

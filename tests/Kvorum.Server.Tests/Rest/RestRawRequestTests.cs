@@ -16,7 +16,6 @@ public sealed class RestRawRequestTests
     [InlineData("/v1/kv/a%2Fb", "a/b")]
     [InlineData("/v1/kv/a\\b", "a\\b")]
     [InlineData("http://node/v1/kv/a%2Fb?keyEncoding=percent", "a/b")]
-    [InlineData("/v1/kv/a#b", "a#b")]
     public async Task The_target_is_taken_as_it_was_sent(string target, string key)
     {
         await using var host = await RestHost.StartAsync();

@@ -62,7 +62,7 @@ public sealed class TlsHandshakeTests : IDisposable
         var error = await Assert.ThrowsAsync<AuthenticationException>(
             () => pair.EnterAsync(TlsClient.Open(new TlsFiles { TrustedCaPath = _ours.RootPath })));
 
-        Assert.Contains(reason, error.Message, StringComparison.Ordinal);
+        Assert.Contains(reason, error.GetBaseException().Message, StringComparison.Ordinal);
     }
 
     [Fact]

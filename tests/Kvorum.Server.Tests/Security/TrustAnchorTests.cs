@@ -50,7 +50,8 @@ public sealed class TrustAnchorTests : IDisposable
             return;
         }
 
-        Assert.Contains(reason, Assert.IsType<AuthenticationException>(asServer).Message, StringComparison.Ordinal);
+        var cause = Assert.IsType<AuthenticationException>(asServer).GetBaseException();
+        Assert.Contains(reason, cause.Message, StringComparison.Ordinal);
         Assert.NotNull(asClient);
         await _logs.WaitForAsync(reason);
     }
@@ -61,7 +62,7 @@ public sealed class TrustAnchorTests : IDisposable
         var issuer = Authority();
         var error = await Assert.ThrowsAsync<AuthenticationException>(
             () => EnterAsync(issuer.Issue("node", address: "192.0.2.7"), issuer.Issue("client")));
-        Assert.Contains("not for 127.0.0.1", error.Message, StringComparison.Ordinal);
+        Assert.Contains("not for 127.0.0.1", error.GetBaseException().Message, StringComparison.Ordinal);
 
         await Assert.ThrowsAnyAsync<Exception>(
             () => EnterAsync(issuer.Issue("node") with { AllowedCommonName = "peer" }, issuer.Issue("client")));

@@ -1,5 +1,5 @@
 // Tests mostly wait for leases and health checks.
-[assembly: CollectionBehavior(MaxParallelThreads = 4)]
+[assembly: Xunit.v3.Parallelization(MaxThreads = 4)]
 [assembly: AssemblyFixture(typeof(Kvorum.ServiceDiscovery.Tests.SharedNode))]
 
 namespace Kvorum.ServiceDiscovery.Tests;

@@ -94,6 +94,3 @@ public sealed partial class S3Server : IDisposable
         });
     }
 }
-
-[CollectionDefinition(S3Server.Collection)]
-public sealed class S3Collection : ICollectionFixture<S3Server>;

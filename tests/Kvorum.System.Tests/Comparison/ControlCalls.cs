@@ -33,7 +33,8 @@ internal sealed class ControlCalls(ClientProgram[] programs)
             _sent.Enqueue((program, id, planned));
             program.Send(new(Order.Control) { Id = id, Endpoints = [url] });
             var left = Interval - Stopwatch.GetElapsedTime(planned);
-            await Task.WhenAny(work, Task.Delay(left > TimeSpan.Zero ? left : TimeSpan.Zero));
+            await work.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await work;

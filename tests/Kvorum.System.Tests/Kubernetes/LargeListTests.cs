@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Net.Http.Json;
 using Kvorum.Client;
 
 namespace Kvorum.SystemTests.Kubernetes;

@@ -56,7 +56,7 @@ public class EtcdSnapshotTests(EtcdNodeFixture node)
         using var response = await node.Http.SendAsync(request, GrpcClient.Cancel);
         var parts = (await response.Content.ReadAsStringAsync(GrpcClient.Cancel)).Split(
             '\n', StringSplitOptions.RemoveEmptyEntries);
-        var blobs = parts.Select(part => JsonDocument.Parse(part).RootElement.GetProperty("result"))
+        var blobs = parts.Select(part => JsonElement.Parse(part).GetProperty("result"))
             .Select(result => result.GetProperty("blob").GetBytesFromBase64()).ToArray();
         var file = blobs[..^1].SelectMany(blob => blob).ToArray();
         Assert.Equal(SHA256.HashData(file), blobs[^1]);
