@@ -19,7 +19,7 @@ if [ ! -d "$target" ]; then
   source=$(mktemp -d)
   trap 'rm -rf "$source" "$target.new"' EXIT
   git -C "$root" archive "$commit" | tar -x -C "$source"
-  rm "$source/global.json" # Releases 0.1 to 0.3 refuse a later SDK and, without RollForward, a later runtime.
+  rm "$source/global.json" # Releases 0.1 to 0.3 refuse a later SDK.
   projects=
   for name in Kvorum.{Cli,Testing,Client.AspNetCore,ServiceDiscovery}; do
     if [ -d "$source/src/$name" ]; then # Service discovery is new in 0.8.
@@ -27,6 +27,7 @@ if [ ! -d "$target" ]; then
     fi
   done
   echo "<Solution>$projects</Solution>" > "$source/Released.slnx"
+  # RollForward lets releases 0.1 to 0.3 run on a later runtime.
   # A release has passed its checks, so the compiler only emits code. Its server must not inherit the lock.
   dotnet build "$source/Released.slnx" -c Release -m:1 -v quiet -p:OutDir="$target.new/" -p:RollForward=Major \
     -p:RunAnalyzers=false -p:Features=run-nullable-analysis=never -p:WarningLevel=0 -p:GenerateDocumentationFile=false \

@@ -113,10 +113,10 @@ public sealed class AuthTests : IAsyncLifetime
             using var host = builder.Build();
 
             await host.StartAsync();
-            await host.WaitForShutdownAsync().WaitAsync(Wait.Usual);
+            var failure = await Assert.ThrowsAsync<InvalidOperationException>(
+                () => host.WaitForShutdownAsync().WaitAsync(Wait.Usual));
 
-            var service = host.Services.GetServices<IHostedService>().OfType<BackgroundService>().Single();
-            Assert.Matches("User.*'leader-services/billing/'", service.ExecuteTask?.Exception?.Message);
+            Assert.Matches("User.*'leader-services/billing/'", failure.Message);
         }
     }
 

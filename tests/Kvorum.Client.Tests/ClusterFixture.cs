@@ -1,5 +1,6 @@
 // Tests mostly wait for their processes, so four classes fit on two cores.
 [assembly: Xunit.v3.Parallelization(MaxThreads = 4)]
+[assembly: CaptureConsole] // Otherwise 'dotnet test' prints the warnings and errors that tests provoke.
 
 namespace Kvorum.Client.Tests;
 

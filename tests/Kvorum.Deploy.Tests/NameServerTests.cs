@@ -11,7 +11,7 @@ public sealed class NameServerTests
         using var folder = new TemporaryDirectory();
         using var sandbox = Sandbox.Start(NamespaceTests.Settings(folder));
 
-        // Each lookup takes at least 150 s.
+        // Each lookup takes at least 150 s. .NET would refuse a name below .invalid without a lookup.
         var (code, output) = await sandbox.RunAsync("""
             set -e
             printf 'nameserver 127.0.0.1\noptions timeout:30 attempts:5\n' > /run/resolv.conf
@@ -19,7 +19,7 @@ public sealed class NameServerTests
             nft 'table ip silent { chain input { type filter hook input priority 0; udp dport 53 drop; }; }'
             touch /run/log
             $KVORUM_PROGRAM serve --name a --data-dir $KVORUM_LAB_DIR/a --allow-insecure \
-              --initial-cluster a=http://127.0.0.1:2380,b=http://b.invalid:2380 &> /run/log &
+              --initial-cluster a=http://127.0.0.1:2380,b=http://b.example:2380 &> /run/log &
             trap 'cat /run/log' EXIT
             timeout 60 sh -c 'until grep -q "connect to peer b .* no response within" /run/log; do sleep 0.2; done'
             kill $!

@@ -173,7 +173,7 @@ public sealed class ContentTests(PackageFeed feed)
         var folder = feed.NewFolder("native");
         await Tool.DotnetAsync(folder, "new", "console", "--aot", "--no-restore");
         await Tool.DotnetAsync(folder, "add", "package", "Kvorum.Aspire.Client", "--version", feed.Version);
-        await Tool.DotnetAsync(folder, "add", "package", "Microsoft.Extensions.Hosting", "--version", "10.0.16");
+        await Tool.DotnetAsync(folder, "add", "package", "Microsoft.Extensions.Hosting", "--version", "11.0.1");
         await File.WriteAllTextAsync($"{folder}/Program.cs", """
             using System.Text.Json.Serialization;
             using Kvorum.Client;

@@ -7,7 +7,7 @@ namespace Kvorum.Package.Tests;
 [Trait("Campaign", "long")]
 public sealed class DevelopmentToolTests(PackageFeed feed)
 {
-    private const string Version = "10.0.14";
+    private const string Version = "11.0.1";
 
     private static readonly string Program = UserPages.EmbeddedProgram;
 

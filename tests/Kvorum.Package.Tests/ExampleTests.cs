@@ -22,6 +22,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
 
     /// <summary>The frameworks that users of the integrations already have.</summary>
     private const string Frameworks = """
+        <PackageReference Include="Aspire.Hosting.Dotnet" Version="17.0.0" />
         <PackageReference Include="Aspire.Hosting.Orleans" Version="17.0.0" />
         <PackageReference Include="Grpc.HealthCheck" Version="2.85.0" />
         <PackageReference Include="Grpc.Net.ClientFactory" Version="2.85.0" />

@@ -6,9 +6,10 @@ public sealed class Net10Tests(PackageFeed feed)
 {
     private const string Program = """
         using Kvorum.Client;
+        using Kvorum.RocksDb;
         using Kvorum.Testing;
 
-        await using var cluster = await KvorumTestCluster.StartAsync(nodes: 1);
+        await using var cluster = await KvorumTestCluster.StartAsync(nodes: 1, configure: node => node.UseRocksDb());
         using var client = new KvorumClient((await cluster.WaitForLeaderAsync()).ClientOptions);
         await client.PutAsync("greeting", "hello");
         Console.Write($"runtime {Environment.Version.Major}, {(await client.GetAsync("greeting")).Text}");

@@ -11,7 +11,9 @@ public sealed class LibraryTests
         Assert.Null(RocksLibrary.Missing);
     }
 
-    /// <summary>RocksDB writes this report to a C++ stream. See <see cref="CppRuntime"/>.</summary>
+    /// <summary>
+    /// RocksDB writes this report to a C++ stream. Without <see cref="CppRuntime"/>, that fails under the apphost.
+    /// </summary>
     [Fact]
     public void The_library_can_format_numbers() => Assert.Equal(0, PerfCounters.Sum("number_async_seek"));
 }

@@ -68,7 +68,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         HttpRequestException { InnerException: AuthenticationException e } =>
             $"{ArchiveFindings.NoTls}, usually because the server's certificate is not trusted; AWS_CA_BUNDLE names a "
             + "private authority, as does a profile's ca_bundle if that file exists "
-            + $"({UserInputText.Excerpt(e.Message.TrimEnd('.'), 200)})",
+            + $"({UserInputText.Excerpt(e.GetBaseException().Message.TrimEnd('.'), 200)})",
         HttpRequestException or IOException =>
             UserInputText.Excerpt(failure.GetBaseException().Message.TrimEnd('.'), 300),
         _ => $"the request failed ({failure.GetType().Name})",

@@ -11,8 +11,9 @@ internal static unsafe class CppRuntime
     /// </summary>
     /// <remarks>
     /// The bundled RocksDB contains its own libstdc++. glibc shares that copy's unique symbols, such as the ids of
-    /// locale facets, with any other copy, but shares its functions only with a visible one. The launcher of .NET 11
+    /// locale facets, with any other copy, but shares its functions only with a visible one. The apphost of .NET 11
     /// leaves the system's copy invisible. With that mixture, RocksDB's streams fail at the first number they format.
+    /// This does not cover a native program that loads libstdc++ only after RocksDB.
     /// </remarks>
     public static void Share()
     {
