@@ -70,7 +70,7 @@ step_tools() {
   mkdir "$RESULTS/tools"
   # shellcheck source=eng/tools.sh
   source eng/tools.sh "$RESULTS/tools" "$(size "" --long)"
-  declare -px | grep -E '^declare -x (PATH|KVORUM_TEST_(ETCD35|GO|ARM64_LIBRARIES))=' > "$RESULTS/tools/new.env"
+  declare -px | grep -E '^declare -x (PATH|KVORUM_TEST_(ETCD35|GO|WINE|ARM64_LIBRARIES))=' > "$RESULTS/tools/new.env"
   mv "$RESULTS/tools/new.env" "$RESULTS/tools.env"
 }
 
@@ -263,6 +263,7 @@ step_starved() {
 
 step_wine() {
   need "wine, wine64 and unzip" type wine wineserver unzip
+  need "Wine 10 or later (eng/tools.sh)" grep -v '^wine-[0-9]\.' <(eng/wine.sh wine --version)
   if [[ -d $RESULTS/release ]]; then
     unzip -q "$RESULTS"/release/*-win-x64.zip -d "$RESULTS"
     mv "$RESULTS"/kvorum-*-win-x64 "$RESULTS/windows"

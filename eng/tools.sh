@@ -41,7 +41,7 @@ install_packages() {
   # Release 0.1 loads the system's RocksDB. The libraries of redis-server come with redis-tools.
   local packages=(debian-archive-keyring libc6-dev '?name(^librocksdb[0-9])' netavark aardvark-dns python3-etcd3 wine64) pair
   for pair in strace curl zsh fish chromium git gcc openssl podman runc iptables objdump:binutils \
-    pyflakes3 etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \
+    patchelf pyflakes3 etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \
     mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs zip unzip jq wine \
     qemu-system-x86_64:qemu-system-x86 qemu-img:qemu-utils mmdebstrap ssh:openssh-client; do
     has "${pair%:*}" || packages+=("${pair#*:}")
@@ -81,6 +81,15 @@ unpack_go() {
   unpack go -c "$tools/apt/apt.conf" golang-1.24-{go,src} golang-etcd-server-dev golang-golang-x-{net,sys,text}-dev \
     golang-google-{genproto,grpc,protobuf}-dev golang-github-{gogo-protobuf,golang-protobuf-1-5}-dev \
     golang-github-coreos-go-{semver,systemd}-dev golang-go.uber-{atomic,multierr,zap}-dev
+}
+
+# Wine 10 from the same suite, with the C library that it needs. eng/wine.sh mounts it over the system's Wine.
+unpack_wine() {
+  local libraries=$tools/wine/usr/lib/x86_64-linux-gnu zlib=wine/x86_64-windows/zlib1.dll
+  unpack wine -c "$tools/apt/apt.conf" wine64 libwine libc6 &&
+    cp "/usr/lib/x86_64-linux-gnu/$zlib" "$libraries/$zlib" && # The package's installation would make this file.
+    patchelf --set-interpreter "$libraries/ld-linux-x86-64.so.2" --force-rpath --set-rpath "$libraries" \
+      "$tools"/wine/usr/lib/wine/wine{,server}64
 }
 
 # .NET on Arm loads OpenSSL, of which Debian has no cross package.
@@ -123,3 +132,7 @@ fetch "etcd 3.5" unpack_etcd35
 export KVORUM_TEST_ETCD35="$tools/etcd35/usr/bin"
 fetch "Go and etcd's client" unpack_go
 export KVORUM_TEST_GO="$tools/go"
+if [[ $(WINEDEBUG=-all wine --version) == wine-[89].* && $(uname -m) == x86_64 ]]; then
+  fetch "Wine 10" unpack_wine
+  export KVORUM_TEST_WINE="$tools/wine"
+fi

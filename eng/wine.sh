@@ -1,7 +1,17 @@
 #!/usr/bin/env bash
 # Runs a command beside a fresh installation of Wine, and then stops every Windows process in it.
 # Usage: eng/wine.sh COMMAND...    Needs Debian's wine and wine64, but no display.
+# Use Wine 10 or later. Under Wine 8, .NET cannot interrupt a thread that spins, so a garbage collection can hang.
 set -euo pipefail
+
+# eng/tools.sh has unpacked a newer Wine there. Wine's paths are fixed, so it takes them over in a mount namespace.
+if [[ ${KVORUM_TEST_WINE:-} ]]; then
+  # shellcheck disable=SC2016 # The inner shell expands them.
+  KVORUM_TEST_WINE='' exec unshare --mount bash -ec '
+    for path in /usr/{lib,lib/x86_64-linux-gnu,share}/wine; do mount --bind "$0$path" "$path"; done
+    exec "$@"' "$KVORUM_TEST_WINE" "$0" "$@"
+fi
+
 WINEPREFIX=$(mktemp -d)
 export WINEPREFIX WINEDEBUG=-all WINEDLLOVERRIDES='mshtml,winedbg.exe,winemenubuilder.exe=' LC_ALL=C.UTF-8
 unset DISPLAY WAYLAND_DISPLAY
