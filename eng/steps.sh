@@ -263,7 +263,6 @@ step_starved() {
 
 step_wine() {
   need "wine, wine64 and unzip" type wine wineserver unzip
-  need "Wine 10 or later (eng/tools.sh)" grep -v '^wine-[0-9]\.' <(eng/wine.sh wine --version)
   if [[ -d $RESULTS/release ]]; then
     unzip -q "$RESULTS"/release/*-win-x64.zip -d "$RESULTS"
     mv "$RESULTS"/kvorum-*-win-x64 "$RESULTS/windows"

@@ -132,7 +132,8 @@ fetch "etcd 3.5" unpack_etcd35
 export KVORUM_TEST_ETCD35="$tools/etcd35/usr/bin"
 fetch "Go and etcd's client" unpack_go
 export KVORUM_TEST_GO="$tools/go"
-if [[ $(WINEDEBUG=-all wine --version) == wine-[89].* && $(uname -m) == x86_64 ]]; then
+if [[ " ${TURNS-wine} " == *" wine "* && $EUID == 0 && $(uname -m) == x86_64 &&
+  $(WINEDEBUG=-all wine --version) == wine-[89].* ]]; then
   fetch "Wine 10" unpack_wine
   export KVORUM_TEST_WINE="$tools/wine"
 fi

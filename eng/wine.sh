@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Runs a command beside a fresh installation of Wine, and then stops every Windows process in it.
 # Usage: eng/wine.sh COMMAND...    Needs Debian's wine and wine64, but no display.
-# Use Wine 10 or later. Under Wine 8, .NET cannot interrupt a thread that spins, so a garbage collection can hang.
 set -euo pipefail
 
 # eng/tools.sh has unpacked a newer Wine there. Wine's paths are fixed, so it takes them over in a mount namespace.
@@ -10,6 +9,11 @@ if [[ ${KVORUM_TEST_WINE:-} ]]; then
   KVORUM_TEST_WINE='' exec unshare --mount bash -ec '
     for path in /usr/{lib,lib/x86_64-linux-gnu,share}/wine; do mount --bind "$0$path" "$path"; done
     exec "$@"' "$KVORUM_TEST_WINE" "$0" "$@"
+fi
+
+# Under Wine 8, .NET cannot interrupt a thread that spins, so a garbage collection can hang.
+if [[ $(WINEDEBUG=-all wine --version) != wine-[1-9][0-9]* ]]; then
+  echo "This needs Wine 10 or later (eng/tools.sh)." && exit 77
 fi
 
 WINEPREFIX=$(mktemp -d)

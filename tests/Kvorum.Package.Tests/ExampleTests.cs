@@ -89,7 +89,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
     private static string Wrap(string page, int number, string example)
     {
         var lines = example.Split('\n');
-        var isAppHost = example.Contains("builder.AddProject<", StringComparison.Ordinal);
+        var isAppHost = example.Contains("builder.AddDotnetProject(", StringComparison.Ordinal);
         var isNode = NodePages.Contains(page)
             || (page == "README.md" && example.Contains("IKvorum", StringComparison.Ordinal));
         var usings = lines.Where(line => Using().IsMatch(line))
