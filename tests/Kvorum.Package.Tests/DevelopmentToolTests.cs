@@ -43,7 +43,9 @@ public sealed class DevelopmentToolTests(PackageFeed feed)
     {
         var shop = await CreateAsync("tested", $"{Program}public partial class Program;");
         var tests = await CreateAsync("tests", """
+            using Microsoft.AspNetCore.Hosting;
             using Microsoft.AspNetCore.Mvc.Testing;
+            using Microsoft.Extensions.Logging;
 
             static class Tests
             {
@@ -60,7 +62,11 @@ public sealed class DevelopmentToolTests(PackageFeed feed)
                 }
             }
             """, "Microsoft.AspNetCore.Mvc.Testing");
-        File.Move($"{tests}/shop.csproj", $"{tests}/tests.csproj");
+
+        // Test projects use the plain SDK. With the web SDK of .NET 11, the two projects' hot-reload assets conflict.
+        var project = await File.ReadAllTextAsync($"{tests}/shop.csproj");
+        await File.WriteAllTextAsync($"{tests}/tests.csproj", project.Replace(".Sdk.Web", ".Sdk"));
+        File.Delete($"{tests}/shop.csproj");
         await Tool.DotnetAsync(tests, "add", "reference", $"{shop}/shop.csproj");
         await Tool.DotnetAsync(tests, "build", Tool.CompilerServer);
 
@@ -124,6 +130,7 @@ public sealed class DevelopmentToolTests(PackageFeed feed)
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
                 <TargetFramework>net11.0</TargetFramework>
+                <OutputType>Exe</OutputType>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <RunAnalyzers>false</RunAnalyzers>
               </PropertyGroup>
