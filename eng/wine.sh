@@ -3,7 +3,8 @@
 # Usage: eng/wine.sh COMMAND...    Needs Debian's wine and wine64, but no display.
 set -euo pipefail
 
-# eng/tools.sh has unpacked a newer Wine there. Wine's paths are fixed, so it takes them over in a mount namespace.
+# KVORUM_TEST_WINE is the folder into which eng/tools.sh has unpacked a newer Wine. Wine's paths are fixed, so this
+# script mounts that folder over them, in its own mount namespace.
 if [[ ${KVORUM_TEST_WINE:-} ]]; then
   # shellcheck disable=SC2016 # The inner shell expands them.
   KVORUM_TEST_WINE='' exec unshare --mount bash -ec '
