@@ -31,13 +31,23 @@ public sealed class ArchiveGapTests : IAsyncDisposable
             await former.WriteAsync(bytes: 1);
             return others.All(server => server.Node.Status.LogStartIndex > end + 1);
         });
-        late = await StartAsync(3);
+        late = await _cluster.StartAsync(_cluster.Options(3) with { Lab = new LabOptions() });
         await _cluster.LeadAsync(late.Node);
         Assert.NotEqual(0, late.Node.Metrics.SnapshotsInstalled);
         var next = _rig.Attach(late);
         next.Step();
         var revision = late.Node.Status.Revision;
+
+        // The followers commit a write that is not on the leader's disk yet. That is no gap: a later step archives it.
+        var disk = late.Lab!.Disk;
+        disk.ApplyFaults(delay: 4 * Wait.Usual, failing: null);
         await next.PutAsync();
+        var archivedEarly = next.Status.Revision;
+        disk.ApplyFaults(delay: TimeSpan.Zero, failing: null);
+        Assert.Equal(revision, archivedEarly);
+        await Wait.UntilAsync("the write on the leader's disk", Wait.Usual, () =>
+            late.Node.TermAt(late.Node.Marks.Last.Index) is not null);
+        next.Step();
 
         var survey = next.Timeline.Survey(Cancel);
         var gap = Assert.Single(survey.Breaks);
