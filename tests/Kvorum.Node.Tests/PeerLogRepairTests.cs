@@ -37,7 +37,7 @@ public sealed class PeerLogRepairTests
     {
         await using var cluster = await FilledAsync();
         await (isProtected ? AuthTests.EnableAsync(cluster[1]) : Task.CompletedTask);
-        await cluster.ConvergedAsync();
+        await StoredEverywhereAsync(cluster);
         await StopAllAsync(cluster);
         Rot(cluster, 1, "value 20");
         cluster.Start(1);
@@ -139,11 +139,16 @@ public sealed class PeerLogRepairTests
             await TestCluster.PutAsync(leader, $"key {i}", $"value {i}");
         }
 
-        await cluster.ConvergedAsync();
-
-        // The followers alone are a majority, and a stop drops what the leader has not written yet.
-        await TestCluster.UntilAsync("the leader's log on disk", () => leader.TermAt(leader.Status.LastLogIndex) > 0);
+        await StoredEverywhereAsync(cluster);
         return cluster;
+    }
+
+    /// <summary>The followers alone are a majority, and a stop drops what the leader has not written yet.</summary>
+    private static async Task StoredEverywhereAsync(TestCluster cluster)
+    {
+        await cluster.ConvergedAsync();
+        var leader = await cluster.LeaderAsync();
+        await TestCluster.UntilAsync("the leader's log on disk", () => leader.TermAt(leader.Status.LastLogIndex) > 0);
     }
 
     private static Task MendedAsync(TestCluster cluster, ulong node) =>

@@ -5,7 +5,9 @@ namespace Kvorum.TestSupport;
 
 /// <summary>What one node reports, in this process or over HTTP.</summary>
 /// <param name="IsChanging">A membership change is in progress, or this node awaits its promotion.</param>
-/// <param name="StoredByNode">On the leader, the last index that each member has stored.</param>
+/// <param name="StoredByNode">
+/// On the leader, the last index that each follower has stored, and the last that the leader has appended.
+/// </param>
 public sealed record NodeProgress(
     string Node, string? Leader, ulong Term, ulong LastIndex, ulong AppliedIndex, bool IsChanging,
     ILookup<string, ulong> StoredByNode);
@@ -15,7 +17,7 @@ public static class Settled
 {
     /// <summary>
     /// Waits until the nodes follow one leader with no membership change in progress, and have stored and applied all
-    /// that the leader had at that moment. Writes may go on meanwhile.
+    /// that the leader had at that moment. The leader's own sync may still be pending. Writes may go on meanwhile.
     /// </summary>
     /// <param name="read">Gives null for a node that does not respond.</param>
     public static async Task WaitAsync(Func<Task<NodeProgress?[]>> read, TimeSpan? limit = null)

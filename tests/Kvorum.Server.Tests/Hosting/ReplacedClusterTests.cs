@@ -524,6 +524,11 @@ public sealed class ReplacedClusterTests
         await servers[0].Node.PutTextAsync("key", "value", Cancel);
         await cluster.GetUntilAsync(2, "/v1/kv/key", 200);
         await cluster.GetUntilAsync(3, "/v1/kv/key", 200);
+
+        // A member can apply a write that only the other two have stored, and a stop drops what it has not synced.
+        var written = servers[0].Node.Marks.Last.Index;
+        await Wait.UntilAsync(
+            "the write on every disk", Wait.Usual, () => servers.All(one => one.Node.TermAt(written) is not null));
         var path = $"{cluster.Options(1).DataPath}.db";
         using (var snapshot = await SnapshotService.TakeAsync(
             servers[0].Context, () => servers[0].Node.CaptureAsync(Cancel), NullLogger.Instance, Cancel))
