@@ -117,6 +117,7 @@ public sealed class BadMemberTests
             for (var tries = 0; tries == 0 || await trio.TimesAskedAsync(methods) == before; tries++)
             {
                 Assert.True(tries < TriesMax, $"No {operation} of {application.Name} asked the bad member.");
+                await (row.IsBehindBalancer ? trio.ShiftBalancerAsync() : Task.CompletedTask);
                 await run($"app/{application.Name}/{operation}-{tries}");
             }
         }

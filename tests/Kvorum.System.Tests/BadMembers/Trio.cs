@@ -27,6 +27,7 @@ internal sealed class Trio : IAsyncDisposable
     private readonly FrozenLink? _link;
 
     private readonly List<IDisposable> _kept = [];
+    private readonly Random _random = new(ProcedureTests.Seed);
 
     /// <param name="isIdle">See <see cref="Deployment.IsIdle"/>.</param>
     public Trio(BadMember row, Setup setup, bool isIdle = false)
@@ -178,6 +179,20 @@ internal sealed class Trio : IAsyncDisposable
             await MetricsAsync(),
             $"\ngrpc_server_started_total.*grpc_method=\"(?:{methods})\".* (\\d+)")
         .Sum(match => long.Parse(match.Groups[1].Value, CultureInfo.InvariantCulture));
+
+    /// <summary>Moves the balancer on to a random member.</summary>
+    /// <remarks>
+    /// The balancer takes the members in turn. A command that opens three connections, as <c>kvorum watch</c> does,
+    /// would otherwise make its calls on the same member in every repetition.
+    /// </remarks>
+    public async Task ShiftBalancerAsync()
+    {
+        for (var left = _random.Next(All.Length); left > 0; left--)
+        {
+            using var socket = new TcpClient();
+            await socket.ConnectAsync(IPAddress.Loopback, new Uri(Urls[0]).Port);
+        }
+    }
 
     public async ValueTask DisposeAsync()
     {
