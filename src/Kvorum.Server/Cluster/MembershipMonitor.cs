@@ -40,9 +40,9 @@ internal sealed class MembershipMonitor(
     private int _metadataFormat = Kv.ClusterVersion.Initial;
 
     /// <summary>
-    /// Whether the membership has listed this node's peer URL at any time since this process started. If the listed URL
-    /// changes after that, an operator has run 'member update' to prepare a restart at a new address. The node must not
-    /// revert that change, because peers may have no other way to find it after the restart.
+    /// Whether a committed membership has listed this node's peer URL at any time since this process started. If the
+    /// listed URL changes after that, an operator has run 'member update' to prepare a restart at a new address. The
+    /// node must not revert that change, because peers may have no other way to find it after the restart.
     /// </summary>
     private volatile bool _isPeerUrlPublished;
     private TimeSpan _republishDelay = TimeSpan.Zero;
@@ -54,8 +54,8 @@ internal sealed class MembershipMonitor(
     public Task<string> Removed => _removed.Task;
 
     /// <summary>
-    /// Whether the membership has listed this node's peer URL at any time since this process started. Until that
-    /// happens, the node overwrites any other URL that it finds in its own membership entry.
+    /// Whether a committed membership has listed this node's peer URL at any time since this process started. Until
+    /// that happens, the node overwrites any other URL that it finds in its own membership entry.
     /// </summary>
     public bool IsPeerUrlPublished => _isPeerUrlPublished;
 
@@ -156,6 +156,7 @@ internal sealed class MembershipMonitor(
             await ReleaseOwnUrlAsync(own, stop).ConfigureAwait(false);
             var change = new MemberChange(MemberChangeKind.Update, own.Node, own);
             await node.ChangeMembersAsync(change, isDryRun: false, options.RequestTimeout, stop).ConfigureAwait(false);
+            _isPeerUrlPublished = true; // The next status may already show an operator's later change.
             logger.ToldAddress(own.PeerUrl);
             _republishDelay = TimeSpan.Zero;
         }
@@ -211,8 +212,9 @@ internal sealed class MembershipMonitor(
     private bool ObservePeerUrl(IKvorum running, NodeStatus status)
     {
         // Ignore the membership until the node has caught up (IsAuthKnown), because replaying the log takes it through
-        // outdated memberships.
-        if (status.Leader is not null && running.IsAuthKnown && ListedPeerUrl(status) == _ownPeerUrl)
+        // outdated memberships. Also ignore an uncommitted one, because a new leader can bring back the former URL.
+        if (status is { Leader: not null, IsChanging: false } && running.IsAuthKnown
+            && ListedPeerUrl(status) == _ownPeerUrl)
         {
             _isPeerUrlPublished = true;
         }

@@ -57,6 +57,8 @@ internal sealed class FakeKvorum : IKvorum
 
     public Exception? ReadFailure { get; set; }
 
+    public Func<MemberChange, MemberChangePlan> OnChange { get; set; } = _ => throw new NotSupportedException();
+
     public AuthState Auth { get; private set; } = AuthState.Empty;
 
     /// <summary>Becomes <see cref="Auth"/> with the next read, as on a node that lags.</summary>
@@ -109,7 +111,7 @@ internal sealed class FakeKvorum : IKvorum
 
     public Task<MemberChangePlan> ChangeMembersAsync(
         MemberChange change, bool isDryRun, TimeSpan timeout, CancellationToken cancel) =>
-        throw new NotSupportedException();
+        Task.FromResult(OnChange(change));
 
     public Task TransferLeadershipAsync(ulong? to, TimeSpan timeout, CancellationToken cancel) =>
         throw new NotSupportedException();

@@ -1,3 +1,4 @@
+using Kvorum.Node;
 using Kvorum.Server.Tests.Health;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -5,7 +6,14 @@ namespace Kvorum.Server.Tests.Hosting;
 
 public sealed class MembershipMonitorTests
 {
+    private const string OwnUrl = "http://127.0.0.1:2";
+    private const string FormerUrl = "http://127.0.0.1:7";
+    private const string OperatorsUrl = "https://127.0.0.1:2";
+
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+
+    private static readonly ServerOptions Options =
+        FakeKvorum.Options with { InitialCluster = [new("n1", new Uri(OwnUrl))] };
 
     /// <summary>A peer may not know a new member yet, and a new leader may overwrite a removal.</summary>
     [Theory]
@@ -14,9 +22,8 @@ public sealed class MembershipMonitorTests
     public async Task A_node_does_not_stop_for_a_removal_that_passes(string source, int harmlessLooks)
     {
         var (time, node, isRemoved) = (new TestClock { HoldsTimers = true }, new FakeKvorum(), false);
-        var options = FakeKvorum.Options with { InitialCluster = [new("n1", FakeKvorum.Options.ListenPeerUrls[0])] };
         var watch = new MembershipMonitor(
-            node, options, () => isRemoved && source is "a peer" ? ["n2"] : [], NullLogger.Instance, time);
+            node, Options, () => isRemoved && source is "a peer" ? ["n2"] : [], NullLogger.Instance, time);
         var running = watch.RunAsync(TestContext.Current.CancellationToken);
         var wake = await time.NextTimerAsync(Interval);
         bool[] episode = [false, .. Enumerable.Repeat(true, harmlessLooks)];
@@ -34,5 +41,65 @@ public sealed class MembershipMonitorTests
         wake();
         await running.WaitAsync(Wait.Usual, TestContext.Current.CancellationToken);
         Assert.Contains(MembershipMonitor.RemovedText, await watch.Removed, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_moved_node_publishes_its_url_again_after_a_new_leader_has_replaced_the_entry()
+    {
+        var published = await PublishedUrlsAsync(
+            succeeds: false, Listing(FormerUrl), Listing(OwnUrl, isCommitted: false), Listing(FormerUrl));
+
+        Assert.Equal([OwnUrl, OwnUrl], published);
+    }
+
+    [Fact]
+    public async Task An_operators_url_stays_once_the_nodes_own_was_committed()
+    {
+        var published = await PublishedUrlsAsync(succeeds: false, Listing(OwnUrl), Listing(OperatorsUrl));
+
+        Assert.Empty(published);
+    }
+
+    /// <summary>One message can bring both the commit of the node's entry and the operator's entry.</summary>
+    [Fact]
+    public async Task An_operators_url_stays_if_it_follows_the_nodes_own_at_once()
+    {
+        var published = await PublishedUrlsAsync(
+            succeeds: true, Listing(FormerUrl), Listing(OperatorsUrl, isCommitted: false), Listing(OperatorsUrl));
+
+        Assert.Equal([OwnUrl], published);
+    }
+
+    private static NodeStatus Listing(string peerUrl, bool isCommitted = true)
+    {
+        var members = FakeKvorum.Leading.Members;
+        var self = members[0] with { Address = new MemberAddress(members[0].Node, "n1", peerUrl, []) };
+        return FakeKvorum.Leading with { Members = [self, .. members.Skip(1)], IsChanging = !isCommitted };
+    }
+
+    /// <summary>Shows a monitor each status in turn, and returns the peer URLs that it tried to publish.</summary>
+    private static async Task<List<string?>> PublishedUrlsAsync(bool succeeds, params NodeStatus[] statuses)
+    {
+        List<string?> published = [];
+        var (time, node) = (new TestClock { HoldsTimers = true }, new FakeKvorum());
+        node.OnChange = change =>
+        {
+            published.Add(change.New?.PeerUrl);
+            return succeeds ? new(null, [], [], 2, 1) : throw new OutcomeUnknownException("the leader changed");
+        };
+        using var stop = new CancellationTokenSource();
+        var running = new MembershipMonitor(node, Options, () => [], NullLogger.Instance, time).RunAsync(stop.Token);
+        var wake = await time.NextTimerAsync(Interval);
+        foreach (var status in statuses)
+        {
+            node.Status = status;
+            time.Advance(TimeSpan.FromMinutes(1)); // Longer than any pause between two attempts.
+            wake();
+            wake = await time.NextTimerAsync(Interval);
+        }
+
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);
+        return published;
     }
 }
