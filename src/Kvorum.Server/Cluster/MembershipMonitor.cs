@@ -213,6 +213,7 @@ internal sealed class MembershipMonitor(
     {
         // Ignore the membership until the node has caught up (IsAuthKnown), because replaying the log takes it through
         // outdated memberships. Also ignore an uncommitted one, because a new leader can bring back the former URL.
+        // A heartbeat that arrives before the missing entries still passes this check (docs/known-issues.md).
         if (status is { Leader: not null, IsChanging: false } && running.IsAuthKnown
             && ListedPeerUrl(status) == _ownPeerUrl)
         {
