@@ -45,6 +45,10 @@ internal static class AccessMistakes
         new("tls: the old authority is dropped before the new certificates are installed", async s =>
         {
             s.Deployment.Credentials.Rotation()[2]();
+
+            // Until one of them has reloaded the file, these two are a majority that takes writes.
+            await Wait.UntilAsync("n1 or n2 to distrust its peers", Wait.Usual, () =>
+                (s.N1.Log + s.N2.Log).Contains("Closed the connection with"));
             await s.N3.StopAsync();
             s.TryStart(s.N3);
         })
