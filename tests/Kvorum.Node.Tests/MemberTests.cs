@@ -35,6 +35,29 @@ public sealed class MemberTests
     }
 
     [Fact]
+    public async Task A_new_peer_url_is_listed_before_it_counts_as_committed()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        var leader = await cluster.LeaderAsync();
+        var (node, url) = (leader.Status.Node, "http://moved:2380");
+        List<bool> isCommitted = [];
+        var committed = leader.WaitForAsync(status =>
+        {
+            if (status.Members.Any(member => member.Address?.PeerUrl == url))
+            {
+                isCommitted.Add(status.CommittedPeerUrl == url);
+            }
+
+            return status.CommittedPeerUrl == url;
+        });
+
+        await ChangeAsync(leader, new(MemberChangeKind.Update, node, new MemberAddress(node, "moved", url, [])));
+
+        await committed.WaitAsync(TestCluster.Patience, TestContext.Current.CancellationToken);
+        Assert.Equal([false, true], isCommitted.Distinct());
+    }
+
+    [Fact]
     public async Task A_dead_voter_is_replaced_in_one_step_and_the_new_one_counts()
     {
         await using var cluster = await TestCluster.StartAsync(3);

@@ -441,6 +441,9 @@ public sealed record NodeStatus
     /// </summary>
     internal bool IsChanging { get; init; }
 
+    /// <summary>This node's peer URL in the newest membership that it knows to be committed.</summary>
+    internal string? CommittedPeerUrl { get; init; }
+
     /// <summary>
     /// Describes the corruption or data loss that was found in the data directory at startup, and that made this node
     /// stop voting; null if there was none. It contains file names, so show it only to operators.

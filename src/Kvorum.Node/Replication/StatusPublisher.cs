@@ -101,6 +101,7 @@ internal sealed class StatusPublisher
             IsRemoved = raft.IsRemoved,
             IsJoint = raft.Membership.IsJoint,
             IsChanging = raft.IsChanging,
+            CommittedPeerUrl = raft.CommittedMembership.Find(raft.Node)?.PeerUrl,
             Incarnation = _ledger.Identity.Incarnation,
             Incarnations = _ledger.Incarnations,
             Members = Members(raft),

@@ -211,11 +211,11 @@ internal sealed class MembershipMonitor(
 
     private bool ObservePeerUrl(IKvorum running, NodeStatus status)
     {
-        // Ignore the membership until the node has caught up (IsAuthKnown), because replaying the log takes it through
-        // outdated memberships. Also ignore an uncommitted one, because a new leader can bring back the former URL.
-        // A heartbeat that arrives before the missing entries still passes this check (docs/known-issues.md).
-        if (status is { Leader: not null, IsChanging: false } && running.IsAuthKnown
-            && ListedPeerUrl(status) == _ownPeerUrl)
+        // Replaying the log takes the node through outdated memberships, so wait for IsAuthKnown. That is a little too
+        // early if a heartbeat arrives before the missing entries (docs/known-issues.md).
+        // The URL must be committed too, because a new leader can replace an uncommitted entry.
+        if (status.Leader is not null && running.IsAuthKnown
+            && ListedPeerUrl(status) == _ownPeerUrl && status.CommittedPeerUrl == _ownPeerUrl)
         {
             _isPeerUrlPublished = true;
         }

@@ -47,7 +47,7 @@ public sealed class MembershipMonitorTests
     public async Task A_moved_node_publishes_its_url_again_after_a_new_leader_has_replaced_the_entry()
     {
         var published = await PublishedUrlsAsync(
-            succeeds: false, Listing(FormerUrl), Listing(OwnUrl, isCommitted: false), Listing(FormerUrl));
+            succeeds: false, Listing(FormerUrl), Listing(OwnUrl, committed: FormerUrl), Listing(FormerUrl));
 
         Assert.Equal([OwnUrl, OwnUrl], published);
     }
@@ -60,21 +60,37 @@ public sealed class MembershipMonitorTests
         Assert.Empty(published);
     }
 
+    [Fact]
+    public async Task An_operators_url_stays_if_the_node_started_during_another_change()
+    {
+        var published = await PublishedUrlsAsync(
+            succeeds: false, Listing(OwnUrl, committed: OwnUrl), Listing(OperatorsUrl, committed: OwnUrl),
+            Listing(OperatorsUrl));
+
+        Assert.Empty(published);
+    }
+
     /// <summary>One message can bring both the commit of the node's entry and the operator's entry.</summary>
     [Fact]
     public async Task An_operators_url_stays_if_it_follows_the_nodes_own_at_once()
     {
         var published = await PublishedUrlsAsync(
-            succeeds: true, Listing(FormerUrl), Listing(OperatorsUrl, isCommitted: false), Listing(OperatorsUrl));
+            succeeds: true, Listing(FormerUrl), Listing(OperatorsUrl, committed: OwnUrl), Listing(OperatorsUrl));
 
         Assert.Equal([OwnUrl], published);
     }
 
-    private static NodeStatus Listing(string peerUrl, bool isCommitted = true)
+    /// <summary>With <paramref name="committed"/>, the membership that lists the URL is not committed yet.</summary>
+    private static NodeStatus Listing(string peerUrl, string? committed = null)
     {
         var members = FakeKvorum.Leading.Members;
         var self = members[0] with { Address = new MemberAddress(members[0].Node, "n1", peerUrl, []) };
-        return FakeKvorum.Leading with { Members = [self, .. members.Skip(1)], IsChanging = !isCommitted };
+        return FakeKvorum.Leading with
+        {
+            Members = [self, .. members.Skip(1)],
+            IsChanging = committed is not null,
+            CommittedPeerUrl = committed ?? peerUrl,
+        };
     }
 
     /// <summary>Shows a monitor each status in turn, and returns the peer URLs that it tried to publish.</summary>
