@@ -35,6 +35,10 @@ public sealed class RehearsalTests : IDisposable
             await RunAsync($"git tag --delete v{wrong}");
         }
 
+        await RunAsync($"git tag v{release}\n{FinishChangelog}\necho >> deploy/debian/control");
+        await RefusesAsync("eng/release.sh", $"differ from the tag v{release}");
+        await RunAsync($"git tag --delete v{release}\ngit checkout .");
+
         await ReleaseAsync($"{release}-rc.1");
         await RefusesAsync($"eng/record.sh {next}", "A candidate is not recorded");
 

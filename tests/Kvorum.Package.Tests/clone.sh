@@ -7,3 +7,5 @@ if [[ -e $root/.git ]]; then git -c advice.detachedHead=false clone --quiet --de
 git -C "$1" --work-tree="$root" add --all
 git -C "$1" checkout-index --all --force
 git -C "$1" clean --force -d --quiet
+# A changed tree is not the tagged release.
+git -C "$1" diff --cached --quiet || git -C "$1" tag | xargs -r git -C "$1" tag --delete > /dev/null
