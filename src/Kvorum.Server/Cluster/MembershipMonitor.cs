@@ -211,8 +211,8 @@ internal sealed class MembershipMonitor(
 
     private bool ObservePeerUrl(IKvorum running, NodeStatus status)
     {
-        // Replaying the log takes the node through outdated memberships, so wait for IsAuthKnown. That is a little too
-        // early if a heartbeat arrives before the missing entries (docs/known-issues.md).
+        // Wait until the node has caught up (IsAuthKnown), because replaying the log takes it through outdated
+        // memberships. A heartbeat that precedes the missing entries can still let one through (docs/known-issues.md).
         // The URL must be committed too, because a new leader can replace an uncommitted entry.
         if (status.Leader is not null && running.IsAuthKnown
             && ListedPeerUrl(status) == _ownPeerUrl && status.CommittedPeerUrl == _ownPeerUrl)

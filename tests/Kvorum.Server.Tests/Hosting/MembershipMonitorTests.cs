@@ -47,7 +47,7 @@ public sealed class MembershipMonitorTests
     public async Task A_moved_node_publishes_its_url_again_after_a_new_leader_has_replaced_the_entry()
     {
         var published = await PublishedUrlsAsync(
-            succeeds: false, Listing(FormerUrl), Listing(OwnUrl, committed: FormerUrl), Listing(FormerUrl));
+            succeeds: false, Listing(FormerUrl), Listing(OwnUrl, committedUrl: FormerUrl), Listing(FormerUrl));
 
         Assert.Equal([OwnUrl, OwnUrl], published);
     }
@@ -64,10 +64,19 @@ public sealed class MembershipMonitorTests
     public async Task An_operators_url_stays_if_the_node_started_during_another_change()
     {
         var published = await PublishedUrlsAsync(
-            succeeds: false, Listing(OwnUrl, committed: OwnUrl), Listing(OperatorsUrl, committed: OwnUrl),
+            succeeds: false, Listing(OwnUrl, committedUrl: OwnUrl), Listing(OperatorsUrl, committedUrl: OwnUrl),
             Listing(OperatorsUrl));
 
         Assert.Empty(published);
+    }
+
+    [Fact]
+    public async Task A_node_that_starts_at_its_former_url_replaces_an_operators_pending_url()
+    {
+        var published = await PublishedUrlsAsync(
+            succeeds: true, Listing(OperatorsUrl, committedUrl: OwnUrl), Listing(OwnUrl));
+
+        Assert.Equal([OwnUrl], published);
     }
 
     /// <summary>One message can bring both the commit of the node's entry and the operator's entry.</summary>
@@ -75,21 +84,21 @@ public sealed class MembershipMonitorTests
     public async Task An_operators_url_stays_if_it_follows_the_nodes_own_at_once()
     {
         var published = await PublishedUrlsAsync(
-            succeeds: true, Listing(FormerUrl), Listing(OperatorsUrl, committed: OwnUrl), Listing(OperatorsUrl));
+            succeeds: true, Listing(FormerUrl), Listing(OperatorsUrl, committedUrl: OwnUrl), Listing(OperatorsUrl));
 
         Assert.Equal([OwnUrl], published);
     }
 
-    /// <summary>With <paramref name="committed"/>, the membership that lists the URL is not committed yet.</summary>
-    private static NodeStatus Listing(string peerUrl, string? committed = null)
+    /// <summary>With <paramref name="committedUrl"/>, the membership that lists the URL is uncommitted.</summary>
+    private static NodeStatus Listing(string peerUrl, string? committedUrl = null)
     {
         var members = FakeKvorum.Leading.Members;
         var self = members[0] with { Address = new MemberAddress(members[0].Node, "n1", peerUrl, []) };
         return FakeKvorum.Leading with
         {
             Members = [self, .. members.Skip(1)],
-            IsChanging = committed is not null,
-            CommittedPeerUrl = committed ?? peerUrl,
+            IsChanging = committedUrl is not null,
+            CommittedPeerUrl = committedUrl ?? peerUrl,
         };
     }
 

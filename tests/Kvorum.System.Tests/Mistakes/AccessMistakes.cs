@@ -46,7 +46,7 @@ internal static class AccessMistakes
         {
             s.Deployment.Credentials.Rotation()[2]();
 
-            // Until one of them has reloaded the file, these two are a majority that takes writes.
+            // Until n1 or n2 has reloaded the file, they are a majority that takes writes.
             await Wait.UntilAsync("n1 or n2 to distrust its peers", Wait.Usual, () =>
                 (s.N1.Log + s.N2.Log).Contains("Closed the connection with"));
             await s.N3.StopAsync();
