@@ -31,6 +31,11 @@ internal static class DebianPackage
             $"This clone lacks commit {commit}.");
         using var source = new TemporaryDirectory();
         await Tool.RunAsync("sh", Repository.Root, "-c", $"git archive {commit} | tar -x -C \"$0\"", source.Path);
+
+        // An SDK of a later major version would skip the release's RuntimePatch, and compile it with another runtime.
+        await Tool.RunAsync(
+            "sed", source.Path, "-i", "s/$(BundledNETCoreAppPackageVersion)/0/",
+            "src/Kvorum.Cli/Properties/Native.targets");
         await MakeAsync(site, "last", source.Path, ReleasedBuild.VersionOf(release), "KVORUM_TEST_LAST_NATIVE");
     }
 
