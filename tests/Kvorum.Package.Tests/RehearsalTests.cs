@@ -37,9 +37,13 @@ public sealed class RehearsalTests : IDisposable
 
         await RunAsync($"git tag v{release}\n{FinishChangelog}\necho >> deploy/debian/control");
         await RefusesAsync("eng/release.sh", $"differ from the tag v{release}");
+        Assert.Empty(await RunAsync("tests/Kvorum.Package.Tests/clone.sh ../changed\ngit -C ../changed tag"));
         await RunAsync($"git tag --delete v{release}\ngit checkout .");
 
+        // A packager may patch a file that reaches no release.
+        await RunAsync("echo >> tests/README.md");
         await ReleaseAsync($"{release}-rc.1");
+        await RunAsync("git checkout .");
         await RefusesAsync($"eng/record.sh {next}", "A candidate is not recorded");
 
         await RunAsync($"{FinishChangelog}\ngit commit --all --allow-empty --message release");
