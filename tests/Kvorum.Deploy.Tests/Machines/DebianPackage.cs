@@ -33,9 +33,11 @@ internal static class DebianPackage
         await Tool.RunAsync("sh", Repository.Root, "-c", $"git archive {commit} | tar -x -C \"$0\"", source.Path);
 
         // An SDK of a later major version would skip the release's RuntimePatch, and compile it with another runtime.
-        await Tool.RunAsync(
-            "sed", source.Path, "-i", "s/$(BundledNETCoreAppPackageVersion)/0/",
-            "src/Kvorum.Cli/Properties/Native.targets");
+        const string SdkRuntime = "$(BundledNETCoreAppPackageVersion)";
+        var targets = source.At("src/Kvorum.Cli/Properties/Native.targets");
+        var text = await File.ReadAllTextAsync(targets);
+        Assert.Contains(SdkRuntime, text, StringComparison.Ordinal);
+        await File.WriteAllTextAsync(targets, text.Replace(SdkRuntime, "0", StringComparison.Ordinal));
         await MakeAsync(site, "last", source.Path, ReleasedBuild.VersionOf(release), "KVORUM_TEST_LAST_NATIVE");
     }
 
