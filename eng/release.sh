@@ -25,11 +25,12 @@ number=${version%%-*}
 if [[ -e .git && $version == *-dev.*.g* ]] && tag=$(git tag --points-at HEAD | grep -E '^v[0-9]{1,2}\.[0-9]'); then
   fail "expected the tag v$number or v$number-rc.N, found $tag. eng/set-version.sh changes the sources' version."
 fi
-# The version already reflects changed sources, but not these other inputs of a release.
+# The version reflects changed sources, but not a changed changelog, license or packaged deployment file.
 if [[ -e .git && $version != *-dev* ]]; then
-  changed=$(git diff --name-only HEAD -- CHANGELOG.md LICENSE deploy &&
-    git ls-files --others --exclude-standard deploy)
-  [[ -z $changed ]] || fail "these files differ from the tag v$version: ${changed//$'\n'/, }. Commit or undo them."
+  packaged=(CHANGELOG.md LICENSE deploy/{debian,helm,systemd,prometheus/alerts.yml})
+  changed=$(git diff --name-only HEAD -- "${packaged[@]}" && git ls-files --others --exclude-standard "${packaged[@]}")
+  [[ -z $changed ]] || fail "these files differ from the tag v$version: ${changed//$'\n'/, }." \
+    "Undo the changes, or commit them and move the tag."
 fi
 # The section of 1.2.0 has the heading "1.2.0-dev", "1.2.0" or "1.2".
 heading=$(grep -m 1 -E "^## ($number(-dev)?|${number%.0})( |$)" CHANGELOG.md) ||

@@ -40,8 +40,8 @@ public sealed class RehearsalTests : IDisposable
         Assert.Empty(await RunAsync("tests/Kvorum.Package.Tests/clone.sh ../changed\ngit -C ../changed tag"));
         await RunAsync($"git tag --delete v{release}\ngit checkout .");
 
-        // A packager may patch a file that reaches no release.
-        await RunAsync("echo >> tests/README.md");
+        // The guide tells users to edit this file, which no release contains.
+        await RunAsync("echo >> deploy/kubernetes/kustomization.yaml");
         await ReleaseAsync($"{release}-rc.1");
         await RunAsync("git checkout .");
         await RefusesAsync($"eng/record.sh {next}", "A candidate is not recorded");
