@@ -27,7 +27,7 @@ if [[ -e .git && $version == *-dev.*.g* ]] && tag=$(git tag --points-at HEAD | g
 fi
 # The version reflects changed sources, but not a changed changelog, license or packaged deployment file.
 if [[ -e .git && $version != *-dev* ]]; then
-  packaged=(CHANGELOG.md LICENSE deploy/{debian,helm,systemd,prometheus/alerts.yml})
+  packaged=(CHANGELOG.md LICENSE deploy/{debian,helm/kvorum,systemd,prometheus/alerts.yml})
   changed=$(git diff --name-only HEAD -- "${packaged[@]}" && git ls-files --others --exclude-standard "${packaged[@]}")
   [[ -z $changed ]] || fail "these files differ from the tag v$version: ${changed//$'\n'/, }." \
     "Undo the changes, or commit them and move the tag."

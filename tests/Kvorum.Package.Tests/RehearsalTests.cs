@@ -36,7 +36,7 @@ public sealed class RehearsalTests : IDisposable
         }
 
         await RunAsync($"git tag v{release}\n{FinishChangelog}\necho >> deploy/debian/control");
-        await RefusesAsync("eng/release.sh", $"differ from the tag v{release}");
+        await RefusesAsync("eng/release.sh", "deploy/debian/control. Undo the changes");
         Assert.Empty(await RunAsync("tests/Kvorum.Package.Tests/clone.sh ../changed\ngit -C ../changed tag"));
         await RunAsync($"git tag --delete v{release}\ngit checkout .");
 
