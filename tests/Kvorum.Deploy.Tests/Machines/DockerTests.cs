@@ -10,8 +10,6 @@ public sealed class DockerTests(Guest guest, ContainerImage image)
     private const string SlowHealthCheck = "sed -i -E '/^HEALTHCHECK/s/--interval.*--retries/"
         + "--interval=1h --timeout=2m --start-period=15m --start-interval=20s --retries/' deploy/docker/Dockerfile";
 
-    private const string DisableHealthChecks = "sed -i '/^x-node:/a\\  healthcheck: { disable: true }'";
-
     private static readonly string[] Readme = GuidePage.Lines("README.md", "Run it with Compose");
 
     [Fact]
@@ -22,7 +20,7 @@ public sealed class DockerTests(Guest guest, ContainerImage image)
             + "kvorum-node1-1 kvorum-node2-1";
         var machine = await BootAsync(site, ("kvorum", "docker.io/library/kvorum:latest"));
         await machine.RunAsync(
-            $"{DisableHealthChecks} deploy/docker/compose.yml\n"
+            "sed -i '/^x-node:/a\\  healthcheck: { disable: true }' deploy/docker/compose.yml\n"
             + Readme[0].Replace("--build --wait", "--no-build --detach"));
         await UntilReadyAsync(site, machine, 3);
         var writes = await AcknowledgedWrites.StartAsync(site, Urls(3));
@@ -86,10 +84,7 @@ public sealed class DockerTests(Guest guest, ContainerImage image)
     private static async Task PartitionFiveNodesAsync(Site site, Machine machine)
     {
         var guide = GuidePage.Lines(GuidePage.Page, "Break it in two");
-
-        // Five nodes take most of the emulated CPU, and Docker fails a check that has not started within a fixed 30 s.
-        await machine.RunAsync($"{DisableHealthChecks} deploy/docker/partition/compose.yml");
-        await machine.FollowAsync(guide[0].Replace("--wait", "--detach"));
+        await machine.FollowAsync(guide[0]);
         await UntilReadyAsync(site, machine, 5);
         var writes = await AcknowledgedWrites.StartAsync(site, Urls(5));
         await machine.FollowAsync(guide[1]);
