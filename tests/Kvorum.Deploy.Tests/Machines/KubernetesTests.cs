@@ -41,8 +41,10 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
         await writes.ContinueAfterAsync("new addresses for all pods");
 
         // Under emulation and the commands' default CPU limit, the scaling job would exceed its fixed time limits.
+        // Without a CPU request, its container would take minutes to start beside the busy members.
         var upgrade = Assert.Single(GuidePage.Lines(Page, "Upgrades"));
-        await FollowAsync(site, $"{upgrade} --set commandResources.limits.memory=128Mi");
+        await FollowAsync(
+            site, $"{upgrade} --set commandResources.limits.memory=128Mi,commandResources.requests.cpu=150m");
         var images = await site.RunAsync($"kubectl get pods {Members} --output jsonpath={{..containers[*].image}}");
         Assert.Equal(Enumerable.Repeat($"{Image}:new-tag", 3), images.Split(' '));
         await writes.ContinueAfterAsync("the upgrade");
