@@ -9,6 +9,14 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
     private const string Members = "--selector app.kubernetes.io/name=kvorum";
     private const string Image = "registry.example/kvorum";
 
+    /// <summary>
+    /// Under emulation, the scaling job exceeds its fixed time limits with the default CPU limit or no CPU request.
+    /// </summary>
+    private const string FasterCommands = "commandResources.limits.memory=128Mi,commandResources.requests.cpu=150m";
+
+    /// <summary>The election timeout also scales the time limit of a member's readiness check.</summary>
+    private const string SlowerTimers = "settings.election-timeout=5000,settings.heartbeat-interval=250";
+
     [Fact]
     public Task The_chart_and_the_plain_manifests_work_on_a_kubelet() => Site.PlayAsync(guest, async site =>
     {
@@ -32,6 +40,8 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
 
     private static async Task OperateChartAsync(Site site)
     {
+        // Under emulation a healthy member can miss a probe, and a drain may evict it as it becomes unready.
+        await site.RunAsync("sed -i 's/timeoutSeconds: .*/timeoutSeconds: 30/' deploy/helm/kvorum/templates/_pod.tpl");
         await FollowAsync(site, GuidePage.Lines(Page, "Kvorum in Kubernetes"));
         var writes = await StartWritesAsync(site);
 
@@ -40,11 +50,8 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
         Assert.Empty(before.Intersect(await UntilReadyAsync(site, 3)));
         await writes.ContinueAfterAsync("new addresses for all pods");
 
-        // Under emulation and the commands' default CPU limit, the scaling job would exceed its fixed time limits.
-        // Without a CPU request, its container would take minutes to start beside the busy members.
         var upgrade = Assert.Single(GuidePage.Lines(Page, "Upgrades"));
-        await FollowAsync(
-            site, $"{upgrade} --set commandResources.limits.memory=128Mi,commandResources.requests.cpu=150m");
+        await FollowAsync(site, $"{upgrade} --set {FasterCommands} --set {SlowerTimers}");
         var images = await site.RunAsync($"kubectl get pods {Members} --output jsonpath={{..containers[*].image}}");
         Assert.Equal(Enumerable.Repeat($"{Image}:new-tag", 3), images.Split(' '));
         await writes.ContinueAfterAsync("the upgrade");
