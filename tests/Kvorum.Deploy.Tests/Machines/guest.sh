@@ -25,7 +25,7 @@ rm -f root/etc/hostname
 chroot root systemctl --quiet disable docker docker.socket containerd apt-daily.timer apt-daily-upgrade.timer
 
 # Emulation makes every wakeup expensive, and five nodes with a tick of 10 ms would take most of the CPU.
-# Containers inherit this timer slack. It keeps a node's timing, because a node processes up to three ticks at once.
+# Containers inherit this timer slack. An idle node's timers can then run up to a third slower.
 mkdir root/etc/systemd/system/containerd.service.d
 printf '[Service]\nTimerSlackNSec=20ms\n' > root/etc/systemd/system/containerd.service.d/slack.conf
 
