@@ -21,7 +21,9 @@ public sealed class ClientTests
         using var directory = new TemporaryDirectory();
         var (certificate, key) = WriteCertificate(directory);
         var port = FreePorts.Block(2);
-        var secure = $"Endpoints=127.0.0.1:{port};CaCert={certificate};Cert={certificate};Key={key}";
+
+        // On a busy machine the node can miss a ping, and adding the user would then have an unknown outcome.
+        var secure = $"Endpoints=127.0.0.1:{port};CaCert={certificate};Cert={certificate};Key={key};PingInterval=60s";
         var builder = Builder(
             ("ConnectionStrings:kv", $"{secure};User=root;Password='se;cret';Timeout=60s"),
             ("ConnectionStrings:guest", $"{secure};Timeout=500ms"));
