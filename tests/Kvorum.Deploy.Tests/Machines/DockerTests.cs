@@ -83,6 +83,13 @@ public sealed class DockerTests(Guest guest, ContainerImage image)
 
     private static async Task PartitionFiveNodesAsync(Site site, Machine machine)
     {
+        // Docker fails a health check that has not started within a fixed 30 s. Five at once can take longer.
+        await machine.RunAsync("""
+            for node in {1..5}; do
+              check="healthcheck: { start_period: 20m, start_interval: $((node * 30))s }"
+              sed -i "s/^    hostname: node$node/&\n    $check/" deploy/docker/partition/compose.yml
+            done
+            """);
         var guide = GuidePage.Lines(GuidePage.Page, "Break it in two");
         await machine.FollowAsync(guide[0]);
         await UntilReadyAsync(site, machine, 5);

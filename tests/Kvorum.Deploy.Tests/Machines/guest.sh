@@ -25,9 +25,9 @@ rm -f root/etc/hostname
 chroot root systemctl --quiet disable docker docker.socket containerd apt-daily.timer apt-daily-upgrade.timer
 
 # Emulation makes every wakeup expensive, and five nodes with a tick of 10 ms would take most of the CPU.
-# Containers inherit this timer slack. An idle node's timers can then run up to a third slower.
+# Containers inherit this timer slack. A node's heartbeats and elections can then take over twice as long.
 mkdir root/etc/systemd/system/containerd.service.d
-printf '[Service]\nTimerSlackNSec=20ms\n' > root/etc/systemd/system/containerd.service.d/slack.conf
+printf '[Service]\nTimerSlackNSec=50ms\n' > root/etc/systemd/system/containerd.service.d/slack.conf
 
 cp root/boot/vmlinuz-* vmlinuz
 cp root/boot/initrd.img-* initrd
