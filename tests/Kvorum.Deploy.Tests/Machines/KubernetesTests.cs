@@ -41,7 +41,12 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
     private static async Task OperateChartAsync(Site site)
     {
         // Under emulation a healthy member can miss a probe, and a drain may evict it as it becomes unready.
-        await site.RunAsync("sed -i 's/timeoutSeconds: .*/timeoutSeconds: 30/' deploy/helm/kvorum/templates/_pod.tpl");
+        // The scaling job's deadline grows with Helm's timeout.
+        await site.RunAsync("""
+            cd deploy/helm/kvorum/templates
+            sed -i 's/timeoutSeconds: .*/timeoutSeconds: 30/' _pod.tpl
+            sed -i 's/activeDeadlineSeconds: .*/activeDeadlineSeconds: 960/' scale.yaml
+            """);
         await FollowAsync(site, GuidePage.Lines(Page, "Kvorum in Kubernetes"));
         var writes = await StartWritesAsync(site);
 
@@ -105,8 +110,12 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
         site.RunAsync(string.Join('\n', lines)
             .Replace("--wait", "--wait --timeout 20m").Replace("kvorum status", "kvorum status --timeout 2m"));
 
-    private static async Task<AcknowledgedWrites> StartWritesAsync(Site site) => await AcknowledgedWrites.StartAsync(
-        site, [await site.RunAsync("kubectl get service kvorum --output jsonpath=http://{.spec.clusterIP}:2379")]);
+    /// <summary>At the writer's usual rate, the members leave too little CPU to start a pod.</summary>
+    private static async Task<AcknowledgedWrites> StartWritesAsync(Site site)
+    {
+        var url = await site.RunAsync("kubectl get service kvorum --output jsonpath=http://{.spec.clusterIP}:2379");
+        return await AcknowledgedWrites.StartAsync(site, [url], "--rate 30/m");
+    }
 
     /// <summary>The members' URLs, once there are this many pods and all are ready.</summary>
     private static async Task<string[]> UntilReadyAsync(Site site, int count) => (await site.UntilAsync($$"""

@@ -27,6 +27,7 @@ cgroupDriver: systemd
 clusterDomain: cluster.local
 clusterDNS: [10.77.0.254]
 resolvConf: ""
+runtimeRequestTimeout: 10m
 authentication: { x509: { clientCAFile: /mnt/ca.crt } }
 END
 
