@@ -41,7 +41,7 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
     private static async Task OperateChartAsync(Site site)
     {
         // Under emulation a healthy member can miss a probe, and a drain may evict it as it becomes unready.
-        // The scaling job's deadline grows with Helm's timeout.
+        // The scaling job's fixed deadline suits Helm's default timeout, which this test raises.
         await site.RunAsync("""
             cd deploy/helm/kvorum/templates
             sed -i 's/timeoutSeconds: .*/timeoutSeconds: 30/' _pod.tpl
