@@ -7,6 +7,9 @@ internal static class DiscoveryPods
 {
     private const string Page = "docs/guide/discovery.md";
 
+    /// <summary>Under emulation, a client that is still being compiled exceeds the default time limits.</summary>
+    private const string ConnectionString = "http://kvorum:2379;Timeout=60s;PingInterval=60s";
+
     /// <summary>That sample has every library that the guide's programs need.</summary>
     private static readonly string Libraries = Repository.At("samples/ShopGateway/bin/Debug/net11.0");
 
@@ -73,7 +76,8 @@ internal static class DiscoveryPods
           containers:
             - name: {{name}}
               image: registry.example/kvorum:my-tag
-              command: [/mnt/dotnet/dotnet, {{name}}.dll, --Kvorum=http://kvorum:2379]
+              command: [/mnt/dotnet/dotnet, {{name}}.dll, "--Kvorum={{ConnectionString}}"]
+              resources: { requests: { cpu: 500m } } # Without a request, the busy members starve it.
               envFrom: [{ configMapRef: { name: runtime } }]
               workingDir: /mnt/{{name}}
               volumeMounts: [{ name: programs, mountPath: /mnt }]
