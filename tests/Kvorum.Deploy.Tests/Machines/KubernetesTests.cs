@@ -141,7 +141,9 @@ public sealed class KubernetesTests(Guest guest, ContainerImage image)
             pause.sh images/pause
             control-plane.sh
             """);
-        var machine = (await site.BootAsync(1, memoryMiB: 6144, cpus: 3))[0];
+
+        // .NET 11 is precompiled for x86-64-v3. On an older CPU, the discovery pods must compile much of it again.
+        var machine = (await site.BootAsync(1, memoryMiB: 6144, cpus: 3, cpuModel: "Haswell"))[0];
         await machine.RunAsync($"/mnt/kubelet.sh; ctr --namespace k8s.io images tag {Image}:{{my,new}}-tag");
         await site.UntilAsync("kubectl wait node/m1 --for condition=Ready --timeout 0");
 

@@ -1,7 +1,7 @@
 namespace Kvorum.Deploy.Tests.Machines;
 
 /// <summary>One emulated machine of a site. Commands run as root, in root's home.</summary>
-internal sealed class Machine(Site site, int number, int memoryMiB, int cpus)
+internal sealed class Machine(Site site, int number, int memoryMiB, int cpus, string cpuModel)
 {
     private const string BootId = "cat /proc/sys/kernel/random/boot_id";
 
@@ -11,7 +11,7 @@ internal sealed class Machine(Site site, int number, int memoryMiB, int cpus)
 
     public async Task BootAsync()
     {
-        await site.RunAsync($"machine.sh boot {number} {memoryMiB} {cpus}");
+        await site.RunAsync($"machine.sh boot {number} {memoryMiB} {cpus} {cpuModel}");
         await UntilAsync("true");
     }
 

@@ -75,10 +75,12 @@ internal sealed class Site
         Wait.UntilAsync(what, Patience, holds, PollInterval);
 
     /// <summary>Boots all machines of the site, and waits until they take commands.</summary>
-    public async Task<IReadOnlyList<Machine>> BootAsync(int count, int memoryMiB, int cpus = 1)
+    public async Task<IReadOnlyList<Machine>> BootAsync(
+        int count, int memoryMiB, int cpus = 1, string cpuModel = "Westmere")
     {
         await RunAsync("machine.sh share");
-        _machines.AddRange(Enumerable.Range(1, count).Select(number => new Machine(this, number, memoryMiB, cpus)));
+        _machines.AddRange(
+            Enumerable.Range(1, count).Select(number => new Machine(this, number, memoryMiB, cpus, cpuModel)));
         await Task.WhenAll(_machines.Select(machine => machine.BootAsync()));
         Report("booted");
         return _machines;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Operates emulated machines on a bridge in a test's sandbox. Machine N has the address 10.77.0.N, and the sandbox .254.
-# Usage: machine.sh network | share | boot N MIB CPUS | cut N | run N LINE | forward N PORT...
+# Usage: machine.sh network | share | boot N MIB CPUS MODEL | cut N | run N LINE | forward N PORT...
 # GUEST is the folder of guest.sh. SITE takes the disks and consoles, and every machine has SITE/files as /mnt.
 
 set -euo pipefail
@@ -32,7 +32,7 @@ do_boot() {
     ip tuntap add "$name" mode tap
     ip link set "$name" master site up
   fi
-  qemu-system-x86_64 -accel tcg,thread=single -cpu Westmere -m "$1" -smp "$2" -nodefaults -display none \
+  qemu-system-x86_64 -accel tcg,thread=single -cpu "$3" -m "$1" -smp "$2" -nodefaults -display none \
     -serial "file:$name.console" -device virtio-rng-pci \
     -drive "file=$name.qcow2,if=virtio" -drive file=files.img,if=virtio,format=raw,readonly=on \
     -netdev "tap,id=net,ifname=$name,script=no,downscript=no" \
