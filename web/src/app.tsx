@@ -2,16 +2,19 @@ import { signal } from '@preact/signals';
 import type { ComponentType } from 'preact';
 import { useEffect } from 'preact/hooks';
 import './app.css';
-import { Login } from './auth/Login';
-import { canLogOut, identity, isAdmitted, logOut, sessionNotice } from './auth/session';
+import { Login, LoginCover } from './auth/Login';
+import { canLogOut, identity, isAdmitted, isSuspended, logOut, sessionNotice } from './auth/session';
 import { Clusters, ownName } from './clusters/Clusters';
 import { allKeys, keyName, useKeys } from './keys';
 import { MissedNotice } from './missed';
 import { href, go, route } from './route';
 import { theme, type Theme } from './theme';
+import { ActionButton } from './ui/ActionButton';
+import { Confirmation } from './ui/Confirmation';
 import { Button, Dialog, Empty } from './ui/parts';
 import { Icon } from './ui/icons';
 import { Toasts } from './ui/toast';
+import { confirmedDiscard, hasUnsaved } from './ui/unsaved';
 import { VerdictBar } from './VerdictBar';
 import { Cluster } from './views/cluster/Cluster';
 import { Data } from './views/data/Data';
@@ -50,7 +53,16 @@ const isShowingKeys = signal(false);
 const isShowingClusters = signal(false);
 
 export function App() {
-  if (isAdmitted.value) return <Dashboard />;
+  return (
+    <>
+      {isAdmitted.value || isSuspended.value ? <Dashboard /> : <Entrance />}
+      {isSuspended.value && <LoginCover />}
+      <Confirmation />
+    </>
+  );
+}
+
+function Entrance() {
   return (
     <div class="shell">
       <header class="top"><span class="brand"><Icon name="clusters" />Kvorum</span><span class="push" /><ThemeButton /></header>
@@ -102,7 +114,7 @@ function Dashboard() {
         <a class="button quiet square" href={href('manual')} aria-label="Manual (9)" title="Manual (9)"><Icon name="book" /></a>
         <span class="where-wide"><Button look="quiet" icon="keyboard" label="Keyboard shortcuts (?)" onClick={() => { isShowingKeys.value = true; }} /></span>
         {identity.value?.user && <bdi class="own-name cut soft where-wide" title="Current user">{identity.value.user}</bdi>}
-        {canLogOut.value && <Button onClick={() => void leaveTour().then(logOut)}>Log out</Button>}
+        {canLogOut.value && <ActionButton run={leave}>Log out</ActionButton>}
       </header>
       <main class="main" id="main">
         {shown && <h1 class="unseen">{shown.title}</h1>}
@@ -118,6 +130,12 @@ function Dashboard() {
       <Toasts />
     </div>
   );
+}
+
+async function leave(): Promise<void> {
+  if (hasUnsaved() && !await confirmedDiscard('Logging out discards the edits that you have not saved.')) return;
+  await leaveTour();
+  await logOut();
 }
 
 /** A phone shows only the current group's tabs, and a switch between the groups. */

@@ -8,10 +8,14 @@ import { startKeys } from './keys';
 import { startLive } from './live';
 import { catchUp } from './missed';
 import { startTheme } from './theme';
+import { startClickGuard } from './ui/action';
+import { startUnloadGuard } from './ui/unsaved';
 import { isExport } from './views/learn/source';
 
 startTheme();
 startKeys();
+startClickGuard();
+startUnloadGuard();
 if (!isExport) {
   takeList();
   startSession();

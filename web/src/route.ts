@@ -1,9 +1,11 @@
 import { computed, signal } from '@preact/signals';
+import { declineQuestion } from './ui/confirm';
+import { confirmedDiscard, discardForms, hasUnsavedForm } from './ui/unsaved';
 
 // Routes live behind the hash: `#/lab/tour/election/3` is view "lab" with the rest ["tour", "election", "3"].
 
 const hash = signal(location.hash);
-window.addEventListener('hashchange', () => { hash.value = location.hash; });
+window.addEventListener('hashchange', () => void follow());
 
 export const route = computed(() => parseRoute(hash.value));
 
@@ -31,6 +33,19 @@ export function go(view: string, rest: string[] = [], isReplacing = false): void
   } else {
     location.hash = target;
   }
+}
+
+/** Shows the address's view. If the user prefers to keep an unsaved form, the address is restored instead. */
+async function follow(): Promise<void> {
+  const target = location.hash;
+  if (target === hash.peek()) return declineQuestion();
+  if (hasUnsavedForm() && !await confirmedDiscard()) {
+    if (location.hash === target) history.pushState(null, '', hash.peek() || '#');
+    return;
+  }
+  declineQuestion();
+  discardForms();
+  hash.value = target;
 }
 
 function decode(part: string): string {

@@ -1,6 +1,8 @@
-import { computed, signal } from '@preact/signals';
+import { batch, computed, signal } from '@preact/signals';
 import { failOver } from '../failover';
 import { askAs, hasStatus, nodeUrl, Refusal, reload, rootUrl, setCredentials } from '../node';
+import { declineQuestion } from '../ui/confirm';
+import { discardUnsaved, hasUnsaved } from '../ui/unsaved';
 
 // There are no cookies, so a browser never attaches credentials to another site's requests. The token is kept for the
 // tab; the password stays in memory, to renew the token and to authenticate when no quorum can issue one.
@@ -28,7 +30,9 @@ const quorumTimeout = 3000;
 export const identity = signal<Identity | null>(null);
 /** Why the identity is unknown, or why the login form is shown again. */
 export const sessionNotice = signal('');
-export const isAdmitted = computed(() => identity.value !== null && (!identity.value.enabled || identity.value.user !== null));
+/** The session has ended while input was unsaved. The views stay, covered by the login form, and `identity` is their user. */
+export const isSuspended = signal(false);
+export const isAdmitted = computed(() => !isSuspended.value && identity.value !== null && (!identity.value.enabled || identity.value.user !== null));
 export const isAdmin = computed(() => identity.value !== null && (!identity.value.enabled || identity.value.root));
 /** False for a user who is identified by a client certificate. */
 export const canLogOut = computed(() => header.value !== null);
@@ -80,6 +84,7 @@ export async function logIn(name: string, password: string): Promise<void> {
 
 export async function logOut(): Promise<void> {
   const used = header.peek();
+  discardUnsaved();
   forget();
   sessionNotice.value = 'Logging out…';
   identity.value = null;
@@ -138,21 +143,29 @@ async function logInAgain(): Promise<boolean> {
   } catch (error) {
     if (login !== used || !hasStatus(error, 401)) return false;
   }
-  if (identity.peek() !== anonymous) end(header.peek() ? 'Your session has ended. Log in again.' : '');
+  if (identity.peek() !== anonymous && !isSuspended.peek()) end(header.peek() ? 'Your session has ended. Log in again.' : '');
   return false;
 }
 
 function admit(found: Identity): void {
   // Events and drafts in memory may name keys that the next user cannot read.
-  if (dataOwner !== undefined && found.enabled && !found.root && found.user !== dataOwner) return reload();
+  if (dataOwner !== undefined && found.enabled && !found.root && found.user !== dataOwner) {
+    discardUnsaved();
+    return reload();
+  }
   dataOwner = found.user;
-  identity.value = found;
+  batch(() => {
+    identity.value = found;
+    isSuspended.value = false;
+  });
 }
 
 function end(notice: string): void {
   forget();
+  declineQuestion();
   sessionNotice.value = notice;
-  identity.value = anonymous;
+  if (hasUnsaved()) isSuspended.value = true;
+  else identity.value = anonymous;
 }
 
 function forget(): void {

@@ -1,7 +1,8 @@
 import type { ComponentChildren, TargetedKeyboardEvent } from 'preact';
-import { useEffect, useId, useRef } from 'preact/hooks';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import './parts.css';
 import { Icon, type IconName } from './icons';
+import { confirmedDiscard, useUnsaved } from './unsaved';
 
 export interface ButtonProps {
   children?: ComponentChildren;
@@ -11,15 +12,21 @@ export interface ButtonProps {
   look?: 'main' | 'danger' | 'quiet';
   type?: 'button' | 'submit';
   disabled?: boolean;
+  /** Disabled while its action runs, without losing the focus. */
+  busy?: boolean;
+  autofocus?: boolean;
   /** For buttons that stay down. */
   pressed?: boolean;
   onClick?: (event: MouseEvent) => void;
 }
 
-export function Button({ children, icon, label, look, type = 'button', disabled, pressed, onClick }: ButtonProps) {
+export function Button({ children, icon, label, look, type = 'button', disabled, busy, autofocus, pressed, onClick }: ButtonProps) {
   const name = ['button', look, children === undefined && 'square'].filter(Boolean).join(' ');
   return (
-    <button class={name} type={type} disabled={disabled} aria-pressed={pressed} aria-label={label} title={label} onClick={onClick}>
+    <button
+      class={name} type={type} disabled={disabled} aria-disabled={busy || undefined} autofocus={autofocus} aria-pressed={pressed}
+      aria-label={label} title={label} onClick={busy ? (event) => event.preventDefault() : onClick}
+    >
       {icon && <Icon name={icon} />}
       {children}
     </button>
@@ -40,27 +47,27 @@ export interface DialogProps {
   onClose: () => void;
   /** Makes a form of it: Enter submits. */
   onSubmit?: (form: FormData) => void;
+  /** Whether closing would lose input. With `onSubmit`, the default is whether a text field has been changed. */
+  isUnsaved?: boolean;
+  role?: 'alertdialog';
 }
 
-/** Open while it is rendered. The browser keeps the focus inside and gives it back. */
-export function Dialog({ title, children, actions, onClose, onSubmit }: DialogProps) {
-  const element = useRef<HTMLDialogElement>(null);
+/** Open while it is rendered. The browser keeps the focus inside and gives it back. It asks before it loses input. */
+export function Dialog({ title, children, actions, onClose, onSubmit, isUnsaved, role }: DialogProps) {
+  const element = useModal();
   const id = useId();
-  useEffect(() => {
-    const dialog = element.current;
-    const before = document.activeElement as HTMLElement | null;
-    dialog?.showModal();
-    return () => {
-      dialog?.close();
-      before?.focus?.();
-    };
-  }, []);
+  const [isChanged, setChanged] = useState(false);
+  const mustAsk = isUnsaved ?? isChanged;
+  useUnsaved(mustAsk, onClose);
+  const close = async () => { if (!mustAsk || await confirmedDiscard()) onClose(); };
+  // A drag between the content and the backdrop also ends in a click on the dialog element.
+  const isBackdropClick = useRef(false);
   const inside = (
     <>
       <header>
         <h2 id={id}>{title}</h2>
         <span class="push" />
-        <Button look="quiet" icon="close" label="Close" onClick={onClose} />
+        <Button look="quiet" icon="close" label="Close" onClick={() => void close()} />
       </header>
       {children}
       {actions && <footer>{actions}</footer>}
@@ -68,15 +75,64 @@ export function Dialog({ title, children, actions, onClose, onSubmit }: DialogPr
   );
   return (
     <dialog
-      class="dialog" ref={element} aria-labelledby={id}
-      onCancel={(event) => { event.preventDefault(); onClose(); }}
-      onClick={(event) => { if (event.target === element.current) onClose(); }}
+      class="dialog" ref={element} role={role} aria-labelledby={id}
+      onCancel={(event) => {
+        if (event.target !== element.current) return; // A cancelled file chooser.
+        event.preventDefault();
+        void close();
+      }}
+      onPointerDown={(event) => { isBackdropClick.current = isOnBackdrop(event); }}
+      onPointerUp={(event) => { isBackdropClick.current &&= isOnBackdrop(event); }}
+      onClick={(event) => { if (event.target === element.current && isBackdropClick.current) void close(); }}
     >
       {onSubmit
-        ? <form onSubmit={(event) => { event.preventDefault(); onSubmit(new FormData(event.currentTarget)); }}>{inside}</form>
+        ? (
+          <form
+            onInput={(event) => setChanged(hasChangedText(event.currentTarget))}
+            onSubmit={(event) => { event.preventDefault(); onSubmit(new FormData(event.currentTarget)); }}
+          >
+            {inside}
+          </form>
+        )
         : <div class="inside">{inside}</div>}
     </dialog>
   );
+}
+
+/** Keeps a `dialog` element open as a modal while it is rendered. */
+export function useModal() {
+  const element = useRef<HTMLDialogElement>(null);
+  // A layout effect, so that the next keystroke already reaches the dialog.
+  useLayoutEffect(() => {
+    const dialog = element.current as HTMLDialogElement;
+    const before = document.activeElement as HTMLElement | null;
+    // Browsers close a dialog on a repeated Esc even if its cancel event is prevented, so Esc is handled here.
+    const escape = (event: KeyboardEvent) => {
+      if (event.key !== 'Escape' || event.defaultPrevented || event.isComposing) return;
+      event.preventDefault();
+      if (!event.repeat) dialog.dispatchEvent(new Event('cancel', { cancelable: true }));
+    };
+    const open = () => dialog.showModal();
+    dialog.addEventListener('keydown', escape);
+    dialog.addEventListener('close', open);
+    open();
+    return () => {
+      dialog.removeEventListener('close', open);
+      dialog.close();
+      before?.focus?.();
+    };
+  }, []);
+  return element;
+}
+
+/** The dialog's own scroll bar has the same target as its backdrop. */
+function isOnBackdrop({ target, currentTarget, clientX: x, clientY: y }: PointerEvent): boolean {
+  const box = (currentTarget as Element).getBoundingClientRect();
+  return target === currentTarget && (x < box.left || x > box.right || y < box.top || y > box.bottom);
+}
+
+function hasChangedText(form: HTMLFormElement): boolean {
+  return [...form.querySelectorAll<HTMLInputElement>('input:not([type=checkbox], [type=radio]), textarea')].some((field) => field.value !== field.defaultValue);
 }
 
 export interface FieldProps {

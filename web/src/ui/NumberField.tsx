@@ -1,0 +1,27 @@
+import { useState } from 'preact/hooks';
+import { Field, type FieldProps } from './parts';
+
+export interface NumberFieldProps extends Omit<FieldProps, 'children'> {
+  /** Null while the text is empty or not a number. */
+  value: number | null;
+  onChange: (value: number | null) => void;
+}
+
+/** Keeps the text as it was typed, such as "" or "1.", for as long as it stands for `value`. */
+export function NumberField({ value, onChange, ...field }: NumberFieldProps) {
+  const [typed, setTyped] = useState('');
+  const text = numberOf(typed) === value ? typed : String(value ?? '');
+  const change = (next: string) => {
+    setTyped(next);
+    onChange(numberOf(next));
+  };
+  return (
+    <Field {...field}>
+      {(attributes) => <input {...attributes} inputMode="decimal" autocomplete="off" value={text} onInput={(event) => change(event.currentTarget.value)} />}
+    </Field>
+  );
+}
+
+function numberOf(text: string): number | null {
+  return text.trim() !== '' && Number.isFinite(Number(text)) ? Number(text) : null;
+}
