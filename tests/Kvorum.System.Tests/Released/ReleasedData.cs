@@ -33,6 +33,10 @@ internal sealed record ReleasedData(
         {
             Quotas = ["app/: 508894 of 67108864 bytes, 191 of 100000 keys", "app: 100 leases"],
         },
+        "0.9" => new(release, 807, 100, 193, "app/leased", ["app", "root"])
+        {
+            Quotas = ["app/: 508894 of 67108864 bytes, 191 of 100000 keys", "app: 100 leases"],
+        },
         _ => throw new ArgumentException($"Release {release} has no stored data.", nameof(release)),
     };
 

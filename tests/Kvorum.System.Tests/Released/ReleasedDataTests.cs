@@ -38,6 +38,8 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         { "0.7", "rocksdb", 737078967u, 0x4be24ea8fa1b6727 },
         { "0.8", "memory", 3219397509u, 0x5f39114f9400e636 },
         { "0.8", "rocksdb", 291834698u, 0x7e2214b824c0f8e8 },
+        { "0.9", "memory", 593439055u, 0x27e9f7041eb78f31 },
+        { "0.9", "rocksdb", 3155108518u, 0x660e824fe396dc02 },
     };
 
     public static TheoryData<string, string, uint, long> Archives =>
