@@ -6,7 +6,8 @@ public interface IQueueHandler<T>
 {
     /// <summary>
     /// Processes one item. When this method returns, the item is completed, unless the handler has already completed or
-    /// disposed it. If it throws, the attempt counts as failed, except during the host's shutdown.
+    /// disposed it, or the token has fired. If it throws, the attempt counts as failed. During the host's shutdown, an
+    /// item that the handler has not completed returns to the queue, and that uses no attempt.
     /// </summary>
     /// <param name="cancellationToken">
     /// Fires when the reservation is lost, the host stops, or <see cref="QueueWorkerOptions.JobTimeout"/> passes.

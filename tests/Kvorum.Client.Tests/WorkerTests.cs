@@ -64,19 +64,79 @@ public sealed class WorkerTests(ClusterFixture nodes) : IDisposable
         Assert.True(_runs.Count > 1);
     }
 
-    [Fact]
-    public async Task A_stop_completes_finished_jobs_and_returns_the_others_without_an_attempt()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_stop_returns_every_uncompleted_job_without_an_attempt(bool hasTimeout)
     {
         await Queue.EnqueueAsync([1, 2, 3]);
-        var working = Start(Queue, concurrencyMax: 2, handler: (item, cancel) =>
-            item.Value == 1 ? Task.WhenAny(Task.Delay(-1, cancel)) : Task.Delay(-1, cancel));
-        await Wait.UntilAsync("two jobs", Wait.Usual, () => _runs.Count >= 2);
+        var options = new QueueWorkerOptions
+        {
+            ConcurrencyMax = 3,
+            AttemptsMax = 1,
+            JobTimeout = hasTimeout ? TimeSpan.FromHours(1) : null,
+        };
+        var working = Queue.ProcessAsync(options, WorkAsync, _stop.Token);
+        await Wait.UntilAsync("three jobs", Wait.Usual, () => _runs.Count == 3);
 
         await FinishAsync(working, itemsLeft: 3);
 
-        await using var next = await Queue.TakeAsync();
-        Assert.Equal((2, 1), (next.Value, next.Attempt));
-        Assert.Equal((2, 2), (_runs.Count, await Queue.CountAsync()));
+        Assert.Equal(2, await Queue.CountAsync());
+        await using var first = await Queue.TakeAsync();
+        await using var second = await Queue.TakeAsync();
+        Assert.Equal([(1, 1), (2, 1)], new[] { (first.Value, first.Attempt), (second.Value, second.Attempt) }.Order());
+
+        // The first job returns early, the second throws, and the third finishes during the stop.
+        async Task WorkAsync(TakenItem<int> item, CancellationToken cancel)
+        {
+            _runs.Enqueue((item.Value, item.Attempt));
+            await Task.WhenAny(Task.Delay(Timeout.Infinite, cancel));
+            (item.Value == 2 ? cancel : default).ThrowIfCancellationRequested();
+            await (item.Value == 3 ? item.CompleteAsync() : Task.CompletedTask);
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_job_is_kept_if_its_handler_sees_the_stop_before_the_worker_does(bool isByQueue)
+    {
+        await Queue.EnqueueAsync(1);
+        var queue = new DistributedQueue<int>(nodes.Client, _name) { Stopping = isByQueue ? _stop.Token : default };
+        var ended = new TaskCompletionSource<TakenItem<int>>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var stopped = new TaskCompletionSource();
+        var working = queue.ProcessAsync(
+            (item, _) =>
+            {
+                ended.TrySetResult(item);
+                return stopped.Task;
+            },
+            concurrencyMax: 1, isByQueue ? default : _stop.Token);
+        var taken = await ended.Task.WaitAsync(Wait.Usual);
+
+        // The callback that was registered last runs first, and holds back the worker's own.
+        await using var callback = _stop.Token.Register(() =>
+        {
+            stopped.SetResult();
+            taken.Lost.WaitHandle.WaitOne(Wait.Usual);
+        });
+        await FinishAsync(working, itemsLeft: 1);
+
+        await using var again = await Queue.TakeAsync().WaitAsync(Wait.Usual);
+        Assert.Equal((1, 1), (again.Value, again.Attempt));
+    }
+
+    [Fact]
+    public async Task A_job_whose_handler_returns_on_a_loss_is_kept_although_the_cluster_still_has_its_lease()
+    {
+        await Queue.EnqueueAsync(1);
+
+        var working = Start(new(nodes.Client, _name, TimeSpan.FromHours(1)), (item, _) => item.Attempt == 1
+            ? item.Record.Own.OwnerKey.Lease.LoseAsync("it was not renewed in time")
+            : Task.CompletedTask);
+
+        await FinishAsync(working);
+        Assert.Equal([(1, 1), (1, 2)], _runs);
     }
 
     [Fact]
@@ -159,11 +219,12 @@ public sealed class WorkerTests(ClusterFixture nodes) : IDisposable
         var second = host.Services.GetRequiredKeyedService<DistributedQueue<int>>($"{_name}-b");
         await Task.WhenAll(Queue.EnqueueAsync([1, 2]), second.EnqueueAsync(3), host.StartAsync());
 
-        await Wait.UntilAsync("three jobs", Wait.Usual, () => disposed.Count == 3);
+        await Wait.UntilAsync(
+            "three jobs", Wait.Usual, async () => await Queue.CountAsync() + await second.CountAsync() == 0);
         await host.StopAsync();
 
         Assert.Equal([1, 2, 3], disposed.Order());
-        Assert.Equal((0, 3), (await Queue.CountAsync(), second.AttemptsMax));
+        Assert.Equal(3, second.AttemptsMax);
     }
 
     [Fact]

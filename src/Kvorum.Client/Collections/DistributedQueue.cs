@@ -153,7 +153,7 @@ public sealed class DistributedQueue<T>
     /// The first item cannot be deserialized, and <see cref="AttemptsMax"/> is null. That counts as a failed attempt.
     /// </exception>
     public Task<TakenItem<T>> TakeAsync(CancellationToken cancel = default) =>
-        _consumer.TakeAsync(_ttl, onIdle: null, stop: CancellationToken.None, cancel);
+        _consumer.TakeAsync(_ttl, onIdle: null, isStopping: static () => false, cancel);
 
     /// <summary>
     /// Runs a handler for each item, at least once, until the token or <see cref="Stopping"/> is cancelled. Then waits
@@ -162,8 +162,9 @@ public sealed class DistributedQueue<T>
     /// </summary>
     /// <param name="handler">
     /// Processes one item. When the handler returns, the item is completed, unless the handler has already completed or
-    /// disposed it. If the handler throws, the attempt counts as failed, except while the worker is stopping. The
-    /// handler's token fires when the item's reservation is lost or the worker stops.
+    /// disposed it, or its token has fired. If the handler throws, the attempt counts as failed. The handler's token
+    /// fires when the item's reservation is lost or the worker stops. A stopping worker returns every item that its
+    /// handler has not completed to the queue, and that uses no attempt.
     /// </param>
     /// <param name="concurrencyMax">How many handlers run at a time: 1 to 1,000. Each needs a lease.</param>
     /// <exception cref="ObjectDisposedException">The client was disposed before the worker was stopped.</exception>

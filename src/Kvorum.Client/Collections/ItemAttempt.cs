@@ -11,13 +11,16 @@ internal sealed class ItemAttempt(
     /// <summary>Whether the work never began, so that the attempt does not count.</summary>
     public bool IsUnused { get; set; }
 
+    /// <summary>Whether the consumer is shutting down gracefully, so that the attempt does not count.</summary>
+    public bool IsStopping => isStopping();
+
     /// <summary>The key to which a failure moved the item; null if there was no such move.</summary>
     public Bytes? MovedTo { get; private set; }
 
     /// <summary>Returns the item to the queue, delays it, or makes it a dead letter.</summary>
     public Task EndAsync() => RecordAsync(async () =>
     {
-        if (IsUnused || isStopping())
+        if (IsUnused || IsStopping)
         {
             await writer.ReturnAsync(own.Guard(), own.Item, own.Attempt - 1).ConfigureAwait(false);
         }
@@ -38,7 +41,7 @@ internal sealed class ItemAttempt(
     public async Task RefundAsync()
     {
         BackgroundCalls.Begin();
-        if (isStopping() && !own.OwnerKey.Lease.IsReplaced)
+        if (IsStopping && !own.OwnerKey.Lease.IsReplaced)
         {
             await RecordAsync(() => writer.RefundAsync(own)).ConfigureAwait(false);
         }

@@ -26,6 +26,7 @@ internal sealed class JobRunner<T>(
             work.Token.ThrowIfCancellationRequested();
             if (await HandleInTimeAsync(taken, work, onOverdue).ConfigureAwait(false))
             {
+                RequireUninterrupted(taken);
                 await CompleteAsync(taken, work.Token).ConfigureAwait(false);
             }
             else if (!taken.IsCompleted)
@@ -35,7 +36,7 @@ internal sealed class JobRunner<T>(
                 error = overdue.ToString();
             }
         }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (taken.Record.IsStopping)
         {
             // The worker is stopping. Disposing the item below returns it to the queue without counting the attempt.
         }
@@ -58,6 +59,19 @@ internal sealed class JobRunner<T>(
         if (errors is not null)
         {
             await errors.RecordAsync(taken.Record.MovedTo, error ?? LetterErrors.Abandoned).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Throws if a handler that has left its item uncompleted may have returned early, because it was told to stop.
+    /// The cluster cannot be relied on to refuse a lost item: <see cref="HeldLock.Lost"/> fires before the lease ends.
+    /// </summary>
+    private static void RequireUninterrupted(TakenItem<T> taken)
+    {
+        // Test the sources of the handler's token. The handler may have seen one before it reached the linked token.
+        if (!taken.IsSettled && (taken.Record.IsStopping || taken.Lost.IsCancellationRequested))
+        {
+            throw new OperationCanceledException("The handler returned after its token had fired.");
         }
     }
 
@@ -125,8 +139,8 @@ internal sealed class JobRunner<T>(
     }
 
     /// <summary>
-    /// Completes an item whose handler has finished, retrying during outages. It makes one attempt even if the worker
-    /// is stopping, so that the item is not processed again.
+    /// Completes an item whose handler has finished, retrying during outages. A stop that begins now does not cancel
+    /// the first attempt, so that the item is not processed again.
     /// </summary>
     private async Task CompleteAsync(TakenItem<T> taken, CancellationToken retries)
     {

@@ -44,12 +44,12 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// <summary>Stores why items became dead letters; null to store nothing.</summary>
     public LetterErrors? Errors { get; init; }
 
-    /// <param name="stop">
-    /// Signals a graceful shutdown, like <see cref="Stopping"/>, but only for the item that this call takes.
+    /// <param name="isStopping">
+    /// Reports a graceful shutdown, like <see cref="Stopping"/>, but only for the item that this call takes.
     /// </param>
     /// <param name="onIdle">Called whenever the queue was read and had no available item.</param>
     public async Task<TakenItem<T>> TakeAsync(
-        TimeSpan ttl, Action? onIdle, CancellationToken stop, CancellationToken cancel)
+        TimeSpan ttl, Action? onIdle, Func<bool> isStopping, CancellationToken cancel)
     {
         var oldError = _stuck.LastError;
         while (true)
@@ -57,7 +57,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             try
             {
                 var taken = await LeasedWork.RunAsync(
-                    client, ttl, (lease, end) => TakeOnAsync(lease, oldError, onIdle, stop, end), cancel)
+                    client, ttl, (lease, end) => TakeOnAsync(lease, oldError, onIdle, isStopping, end), cancel)
                     .ConfigureAwait(false);
                 if (taken is not null)
                 {
@@ -264,7 +264,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// lease, which is the only way to release that item.
     /// </returns>
     private async Task<TakenItem<T>?> TakeOnAsync(
-        Lease lease, Exception? oldError, Action? onIdle, CancellationToken stop, CancellationToken cancel)
+        Lease lease, Exception? oldError, Action? onIdle, Func<bool> isStopping, CancellationToken cancel)
     {
         var waiter = new QueueWaiter(client, keys);
         while (true)
@@ -282,7 +282,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                     var value = codec.Decode(own.Item.Value, own.Item.Key, own.Item.CreateRevision);
                     var attempt = new ItemAttempt(
                         client, writer, own, AttemptsMax,
-                        () => stop.IsCancellationRequested || Stopping.IsCancellationRequested || client.IsClosingLate);
+                        () => isStopping() || Stopping.IsCancellationRequested || client.IsClosingLate);
                     return new TakenItem<T>(client, attempt, value);
                 }
                 catch (KvorumUnreadableValueException e)

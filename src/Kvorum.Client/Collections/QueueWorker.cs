@@ -48,25 +48,29 @@ internal sealed class QueueWorker<T>(
     {
         Activity.Current = null; // Start a separate trace for each item.
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping, cancel);
-        var sweeping = consumer.Errors?.SweepAsync(stop.Token) ?? Task.CompletedTask;
+        var stopped = stop.Token;
+        var sweeping = consumer.Errors?.SweepAsync(stopped) ?? Task.CompletedTask;
         Task[] loops =
         [
-            QueueMetrics.ReportAsync(client, keys, stop.Token),
+            QueueMetrics.ReportAsync(client, keys, stopped),
             .. Enumerable.Range(0, _problems.Length)
-                .Select(slot => Task.Run(() => ConsumeAsync(slot, stop.Token), CancellationToken.None)),
+                .Select(slot => Task.Run(() => ConsumeAsync(slot, IsStopping, stopped), CancellationToken.None)),
         ];
         await Task.WhenAny(loops).ConfigureAwait(false);
         await stop.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Task.WhenAll(loops.Append(sweeping)).ConfigureAwait(false);
+
+        // A handler may react to the caller's token before the cancellation has reached the linked one.
+        bool IsStopping() => stopped.IsCancellationRequested || cancel.IsCancellationRequested;
     }
 
-    private async Task ConsumeAsync(int slot, CancellationToken stop)
+    private async Task ConsumeAsync(int slot, Func<bool> isStopping, CancellationToken stop)
     {
         var pause = RetryPause;
         while (!stop.IsCancellationRequested)
         {
             ObjectDisposedException.ThrowIf(client.IsClosing, client);
-            if (await TryTakeAsync(Report, stop).ConfigureAwait(false) is not { } taken)
+            if (await TryTakeAsync(Report, isStopping, stop).ConfigureAwait(false) is not { } taken)
             {
                 continue;
             }
@@ -88,12 +92,13 @@ internal sealed class QueueWorker<T>(
         void Report(string? problem) => Volatile.Write(ref _problems[slot], problem);
     }
 
-    private async Task<TakenItem<T>?> TryTakeAsync(Action<string?> report, CancellationToken stop)
+    private async Task<TakenItem<T>?> TryTakeAsync(
+        Action<string?> report, Func<bool> isStopping, CancellationToken stop)
     {
         BackgroundCalls.Begin();
         try
         {
-            var taken = await consumer.TakeAsync(ttl, () => report(null), stop, stop).ConfigureAwait(false);
+            var taken = await consumer.TakeAsync(ttl, () => report(null), isStopping, stop).ConfigureAwait(false);
             report(null);
             Volatile.Write(ref _isFailing, 0);
             return taken;
