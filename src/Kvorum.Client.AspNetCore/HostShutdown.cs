@@ -6,9 +6,8 @@ using Microsoft.Extensions.Hosting;
 namespace Kvorum.Client;
 
 /// <summary>
-/// If the host's shutdown times out, tells the host's Kvorum clients to let their locks expire instead of releasing
-/// them. Otherwise the service container would release the locks by disposing the clients, while work that relies on
-/// those locks may still be running.
+/// If the host's shutdown times out, gives its work a last moment to release locks, and tells the host's Kvorum clients
+/// that the queue items which they still hold at their disposal have not failed.
 /// </summary>
 internal sealed class HostShutdown(ReleaseWait releases) : IHostedLifecycleService
 {

@@ -26,6 +26,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     private readonly KvorumClientOptions _options;
     private readonly RetryingInvoker _invoker;
     private readonly ClientLeases _leases;
+    private volatile bool _isStopLate;
 
     /// <summary>Creates a client, which connects on its first call.</summary>
     /// <param name="endpoints">
@@ -88,7 +89,10 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     /// Whether the client is being disposed and <see cref="LeaveLocksToExpire"/> was called first, which happens when
     /// the shutdown of a .NET host times out.
     /// </summary>
-    internal bool IsClosingLate => IsClosing && _leases.LeavesLocks;
+    internal bool IsClosingLate => IsClosing && _isStopLate;
+
+    /// <inheritdoc cref="ClientLeases.Expiring"/>
+    internal IEnumerable<long> ExpiringLeases => _leases.Expiring;
 
     /// <inheritdoc cref="ClientLeases.HoldsLocks"/>
     internal bool HoldsLocks => !IsClosing && _leases.HoldsLocks();
@@ -206,16 +210,16 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             cancel);
 
     /// <summary>
-    /// Prevents a later disposal of the client from releasing its locks, leaderships and reserved queue items, because
-    /// the work that they protect may still be running. They expire with their leases instead. A .NET host calls this
-    /// for its registered clients when its shutdown times out.
+    /// Reports that the application is stopping without waiting for its work. The queue items that a later disposal
+    /// leaves to expire then use no attempt. A .NET host calls this for its registered clients when its shutdown times
+    /// out. Locks and leaderships are left to expire also without this call.
     /// </summary>
-    public void LeaveLocksToExpire() => _leases.LeaveLocksToExpire();
+    public void LeaveLocksToExpire() => _isStopLate = true;
 
     /// <summary>
-    /// Cancels calls and watches, releases the client's locks and reserved queue items, withdraws its pending lock
-    /// requests, and closes all connections. It waits at most a second for the cluster. Anything not released by then
-    /// expires with its lease.
+    /// Cancels calls and watches, withdraws pending lock requests, and closes all connections. It waits at most a
+    /// second for the cluster. Locks, leaderships and queue items that have not been disposed may protect running work:
+    /// their <see cref="HeldLock.Lost"/> fires, and they expire with their leases.
     /// </summary>
     public void Dispose()
     {

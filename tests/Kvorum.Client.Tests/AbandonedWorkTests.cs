@@ -110,7 +110,7 @@ public sealed class AbandonedWorkTests(ClusterFixture nodes)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Disposing_a_client_gives_up_its_locks_and_items_but_not_a_lease_of_the_user(bool isAsync)
+    public async Task Disposing_a_client_ends_its_waits_but_leaves_what_it_holds_to_expire(bool isAsync)
     {
         var name = $"abandoned/disposed-{isAsync}";
         using var link = new FrozenLink(nodes.Cluster.Nodes[0].ClientUrl);
@@ -125,7 +125,9 @@ public sealed class AbandonedWorkTests(ClusterFixture nodes)
         await queue.EnqueueAsync(1);
         await using var job = await queue.TakeAsync();
         await using var held = await new DistributedLock(client, $"{name}/lock", Hour).AcquireAsync();
-        await using var handle = await new KvorumDistributedLock(name, client, own => own.Expiry(Hour)).AcquireAsync();
+        await using var handle = await new KvorumDistributedLock(
+            name, client, own => own.Expiry(Hour).KeyPrefix($"{name}/shared/")).AcquireAsync();
+        var shared = (await _client.ListAsync(KeyRange.Prefix($"{name}/shared/"))).Items[0].LeaseId;
         await using var tied = await client.GrantLeaseAsync(Hour, new LeaseOptions { EndsWithClient = true });
         await using var kept = await client.GrantLeaseAsync(Hour);
         var unrenewed = await client.GrantFixedLeaseAsync(Hour);
@@ -138,13 +140,14 @@ public sealed class AbandonedWorkTests(ClusterFixture nodes)
         await Wait.UntilAsync("the losses", Wait.Usual, () => losses.All(lost => lost.IsCancellationRequested));
         link.Thaw();
         await disposing;
-        Assert.Equal(((long[])[kept.Id, unrenewed]).Order(), (await _client.ListLeasesAsync()).Except(before));
+        long[] left = [kept.Id, unrenewed, job.LeaseId, held.LeaseId, shared];
+        Assert.Equal(left.Order(), (await _client.ListLeasesAsync()).Except(before));
         Assert.False(kept.Lost.IsCancellationRequested);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting); // As in every release.
         Assert.True(await Record.ExceptionAsync(() => taking) is OperationCanceledException or ObjectDisposedException);
         await Assert.ThrowsAsync<ObjectDisposedException>(() => client.GrantLeaseAsync(Hour));
+        await Task.WhenAll(left.Select(lease => _client.RevokeLeaseAsync(lease)));
         Assert.Equal(1, await new DistributedQueue<int>(_client, $"{name}/jobs").DequeueAsync());
-        await Task.WhenAll(_client.RevokeLeaseAsync(kept.Id), _client.RevokeLeaseAsync(unrenewed));
     }
 
     [Fact]

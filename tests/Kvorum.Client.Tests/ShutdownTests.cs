@@ -15,7 +15,7 @@ public sealed class ShutdownTests(ClusterFixture nodes)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Only_held_locks_are_left_to_expire_and_only_after_a_timeout(bool isLate)
+    public async Task Only_held_locks_are_left_to_expire(bool isLate)
     {
         using var host = await StartAsync();
         var client = host.Services.GetRequiredService<KvorumClient>();
@@ -32,8 +32,8 @@ public sealed class ShutdownTests(ClusterFixture nodes)
         await client.DisposeAsync();
 
         Assert.True(held.Lost.IsCancellationRequested);
-        Assert.Equal(isLate ? 1 : 0, await CountAsync("/"));
-        Assert.Equal(isLate, (await _other.CommitAsync(isHandleHeld)).Succeeded);
+        Assert.Equal(1, await CountAsync("/"));
+        Assert.True((await _other.CommitAsync(isHandleHeld)).Succeeded);
         Assert.Equal(0, await CountAsync("-released/"));
         Assert.Null(await _other.FindLeaseAsync(tied.Id));
         Assert.NotNull(await Record.ExceptionAsync(() => waiting));
@@ -55,11 +55,8 @@ public sealed class ShutdownTests(ClusterFixture nodes)
         await host.StopAsync(new CancellationToken(isLate));
         await host.Services.GetRequiredService<KvorumClient>().DisposeAsync();
 
-        if (isLate)
-        {
-            Assert.False((await queue.TryDequeueAsync()).Found);
-            await _other.RevokeLeaseAsync(taken.LeaseId);
-        }
+        Assert.False((await queue.TryDequeueAsync()).Found);
+        await _other.RevokeLeaseAsync(taken.LeaseId);
 
         await using var again = await queue.TakeAsync().WaitAsync(Wait.Usual);
         Assert.Equal((7, 1), (again.Value, again.Attempt));
@@ -106,9 +103,43 @@ public sealed class ShutdownTests(ClusterFixture nodes)
         await using var taken = await host.Services.GetRequiredService<DistributedQueue<int>>().TakeAsync();
 
         await host.Services.GetRequiredService<KvorumClient>().DisposeAsync();
+        await _other.RevokeLeaseAsync(taken.LeaseId);
 
         await using var again = await queue.TakeAsync().WaitAsync(Wait.Usual);
         Assert.Equal(2, again.Attempt);
+    }
+
+    [Fact]
+    public async Task Disposal_ends_the_shared_lease_of_a_lock_provider_that_only_waits()
+    {
+        var client = new KvorumClient(_other.Options with { DisposalWait = Wait.Usual });
+        await using var held = await new KvorumDistributedLock(_name, _other, Shared).AcquireAsync();
+        var waiting = new KvorumDistributedLock(_name, client, Shared).AcquireAsync().AsTask();
+        await Wait.UntilAsync("the waiter", Wait.Usual, async () => await CountAsync("/lock/") == 2);
+
+        await client.DisposeAsync();
+
+        Assert.Equal(1, await CountAsync("/lock/"));
+        Assert.NotNull(await Record.ExceptionAsync(() => waiting));
+
+        void Shared(KvorumDistributedSynchronizationOptionsBuilder own) => own.Expiry(Hour).KeyPrefix($"{_name}/");
+    }
+
+    [Fact]
+    public async Task Disposal_finishes_a_release_that_has_begun()
+    {
+        using var link = new FrozenLink(nodes.Cluster.Nodes[0].ClientUrl);
+        var client = new KvorumClient(_other.Options with { Endpoints = [link.Url], DisposalWait = Wait.Usual });
+        var held = await new DistributedLock(client, _name, Hour).AcquireAsync();
+        link.Freeze();
+        var releasing = held.DisposeAsync().AsTask();
+        await Wait.UntilAsync("the release", Wait.Usual, () => held.Lost.IsCancellationRequested);
+
+        var disposing = client.DisposeAsync().AsTask();
+        link.Thaw();
+        await Task.WhenAll(releasing, disposing);
+
+        Assert.Equal(0, await CountAsync("/"));
     }
 
     [Theory]

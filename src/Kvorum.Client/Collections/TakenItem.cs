@@ -121,8 +121,8 @@ public sealed class TakenItem<T> : HeldLock
 
         if (Client.IsClosing)
         {
-            // Wait for the refund, which records that this attempt does not count. Its write needs the lease, and the
-            // closing client is about to revoke that lease.
+            // Wait for the refund, which records that this attempt does not count. Its write needs the lease, which
+            // this disposal may be about to revoke.
             await _refund.Value.ConfigureAwait(false);
         }
     }

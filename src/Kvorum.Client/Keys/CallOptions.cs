@@ -100,15 +100,15 @@ public sealed record LeaseOptions : CallOptions
     public bool EndsWithClient { get; init; }
 
     /// <summary>
-    /// Whether the lease belongs to a lock. Once <see cref="KvorumClient.LeaveLocksToExpire"/> has been called,
-    /// disposing the client does not revoke such a lease, even if <see cref="EndsWithClient"/> is set.
+    /// Whether the lease belongs to a lock. Disposing the client does not revoke such a lease unless it is idle, even
+    /// if <see cref="EndsWithClient"/> is set.
     /// </summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public bool ProtectsWork { get; init; }
 
     /// <summary>
-    /// For a lease that is kept between locks: returns whether no lock uses it now. A host does not wait for the
-    /// release of an idle lease.
+    /// For a lease that is kept between locks: returns whether no lock is held with it now. A host does not wait for
+    /// the release of an idle lease.
     /// </summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public Func<bool>? IsIdle { get; init; }

@@ -32,10 +32,8 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     /// </summary>
     private readonly ConcurrentDictionary<long, bool> _expiring = new();
 
-    private volatile bool _leavesLocks;
-
-    /// <summary>Whether <see cref="LeaveLocksToExpire"/> was called.</summary>
-    public bool LeavesLocks => _leavesLocks;
+    /// <summary>The ids of the leases that the client's disposal has left to expire.</summary>
+    public IEnumerable<long> Expiring => _expiring.Keys;
 
     /// <summary>Chooses a random lease id on the client, so that a retried grant creates no second lease.</summary>
     public static long DrawId() =>
@@ -119,15 +117,12 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
             ending = [.. _ending.Values];
         }
 
-        return ending.Any(one => one.Lease is { OnClosing: not null } lease && lease.IsIdle?.Invoke() is not true);
+        return ending.Any(one => one.Lease is { ProtectsWork: true });
     }
-
-    /// <inheritdoc cref="KvorumClient.LeaveLocksToExpire"/>
-    public void LeaveLocksToExpire() => _leavesLocks = true;
 
     /// <summary>
     /// Cancels the client's calls. For the leases that must end when the client is disposed, it notifies their owners
-    /// and then revokes them. The task never fails.
+    /// and then revokes those that protect no running work. The task never fails.
     /// </summary>
     /// <param name="limit">How long the caller will wait for this task before it closes the connections.</param>
     public Task CloseAsync(TimeSpan limit)
@@ -153,16 +148,18 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         });
     }
 
-    /// <summary>Notifies a lease's holder that the client is being disposed.</summary>
+    /// <summary>
+    /// Notifies a lease's holder that the client is being disposed. A holder that has not begun the release may still
+    /// be working, so its lease is left to expire.
+    /// </summary>
     private Task PrepareEndAsync(Lease lease)
     {
-        var onClosing = lease.OnClosing;
-        if (onClosing is not null && _leavesLocks)
+        if (lease is { ProtectsWork: true, IsDisposed: false })
         {
             _expiring[lease.Id] = true;
         }
 
-        return Task.WhenAll((onClosing ?? Nothing)(), lease.AnnounceReleaseAsync());
+        return Task.WhenAll((lease.OnClosing ?? Nothing)(), lease.AnnounceReleaseAsync());
     }
 
     /// <param name="ending">Null if the lease may outlive the client.</param>

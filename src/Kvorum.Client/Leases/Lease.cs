@@ -93,7 +93,12 @@ public sealed class Lease : IAsyncDisposable
     /// <inheritdoc cref="LeaseOptions.IsIdle"/>
     internal Func<bool>? IsIdle { get; init; }
 
-    private bool IsOver => Volatile.Read(ref _isDisposed) != 0 || Lost.IsCancellationRequested;
+    /// <summary>Whether a lock, a leadership or a queue item is held with this lease.</summary>
+    internal bool ProtectsWork => OnClosing is not null && IsIdle?.Invoke() is not true;
+
+    internal bool IsDisposed => Volatile.Read(ref _isDisposed) != 0;
+
+    private bool IsOver => IsDisposed || Lost.IsCancellationRequested;
 
     /// <summary>
     /// Fires <see cref="Lost"/>, and then revokes the lease, which deletes its keys. If the cluster is unreachable, the

@@ -109,7 +109,7 @@ internal sealed partial class LockSession
     {
         lock (_gate)
         {
-            return _queues.Count == 0;
+            return !_queues.Values.Any(queue => queue.Holders().Any());
         }
     }
 

@@ -9,6 +9,7 @@ internal sealed record CampaignOperation(string Name, Func<Random, CancellationT
 internal sealed class CampaignParticipant : IDisposable
 {
     private readonly CampaignLedger _ledger;
+    private readonly KvorumClient _judge;
     private readonly CancellationTokenSource _stop = new();
     private readonly ConcurrentDictionary<string, bool> _unproven = new();
     private readonly Dictionary<string, Task> _loops;
@@ -21,6 +22,7 @@ internal sealed class CampaignParticipant : IDisposable
     public CampaignParticipant(string nodeUrl, TimeSpan ttl, KvorumClient judge, CampaignLedger ledger, Random chance)
     {
         _ledger = ledger;
+        _judge = judge;
         Link = new FrozenLink(nodeUrl);
         var options = KvorumClientOptions.Parse($"Endpoints={Link.Url},{Link.Url};Timeout=2s");
         _isCrashing = ttl < Wait.Usual;
@@ -66,6 +68,9 @@ internal sealed class CampaignParticipant : IDisposable
 
         await Client.DisposeAsync();
         await RequireEndAsync();
+
+        // What was held at the disposal is left to expire. Its work has ended now, so let the hour pass.
+        await Task.WhenAll(Client.ExpiringLeases.Where(_ => !_isCrashing).Select(id => _judge.RevokeLeaseAsync(id)));
         await Collections.CloseAsync().WaitAsync(Wait.Usual);
         await Wait.UntilAsync("a disposed client's connections to close", Wait.Usual, () => Link.Connections == 0);
     }
