@@ -77,6 +77,10 @@ public sealed class ConsumerWaitQueueTests
     private void Write(params string[] changes)
     {
         _revision++;
-        _line.Apply(_keys.ChangesOf(changes.Select(one => ((Bytes)$"q/{one[1..]}", _revision, one[0] == '-'))));
+        _line.Apply(_keys.ChangesOf(changes.Select(one => (KeyOf(one[1..]), _revision, one[0] == '-'))));
+
+        static Bytes KeyOf(string name) => name.Split('/') is [var folder, var item]
+            ? $"q/{folder}/{Convert.ToHexStringLower(((Bytes)item).Span).PadLeft(QueueId.Length, 'f')}"
+            : $"q/{name}";
     }
 }

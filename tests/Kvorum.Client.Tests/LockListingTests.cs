@@ -84,7 +84,7 @@ public sealed class LockListingTests(ClusterFixture nodes)
         using var client = ClusterFixture.Connect(cluster, Wait.Usual);
         for (var i = 10; i < 25; i++)
         {
-            await client.PutAsync($"jobs/dead/letter-{i}", new string('x', 1_400_000));
+            await client.PutAsync($"jobs/dead/{i:x36}", new string('x', 1_400_000));
         }
 
         using var command = KvorumProcess.Start(
@@ -93,7 +93,7 @@ public sealed class LockListingTests(ClusterFixture nodes)
             new Dictionary<string, string>());
 
         Assert.Equal(0, await command.WaitForExitAsync(Wait.Usual));
-        Assert.Contains("letter-24", command.Output, StringComparison.Ordinal);
+        Assert.Contains($"{24:x36}", command.Output, StringComparison.Ordinal);
         Assert.DoesNotContain("Incomplete", command.Output, StringComparison.Ordinal);
     });
 

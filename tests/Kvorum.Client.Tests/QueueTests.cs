@@ -7,6 +7,8 @@ namespace Kvorum.Client.Tests;
 [Collection(ClusterCollection.Name)]
 public sealed class QueueTests(ClusterFixture nodes)
 {
+    private const string RandomId = "ffffffffffff4fffffffffffffffffff0000";
+
     private readonly KvorumClient _client = nodes.Client;
 
     [Fact]
@@ -117,7 +119,7 @@ public sealed class QueueTests(ClusterFixture nodes)
         var queue = new DistributedQueue<string>(_client, "queue/delayed");
         for (var attempt = 0; attempt < 10; attempt++)
         {
-            await _client.PutAsync("queue/delayed/items/x", "\"bad\"");
+            await _client.PutAsync($"queue/delayed/items/{RandomId}", "\"bad\"");
         }
 
         await queue.EnqueueAsync("good");
@@ -137,15 +139,15 @@ public sealed class QueueTests(ClusterFixture nodes)
     {
         var queue = new DistributedQueue<int>(_client, "queue/broken");
         await queue.EnqueueAsync(1);
-        await _client.PutAsync("queue/broken/items/x", "two");
+        await _client.PutAsync($"queue/broken/items/{RandomId}", "two");
         await queue.EnqueueAsync(3);
 
         Assert.Equal(1, await queue.DequeueAsync());
         var failure = await Assert.ThrowsAsync<KvorumUnreadableValueException>(() => queue.DequeueAsync());
-        Assert.Contains("queue/broken/items/x", failure.Message, StringComparison.Ordinal);
+        Assert.Contains($"queue/broken/items/{RandomId}", failure.Message, StringComparison.Ordinal);
         Assert.Equal(2, await queue.CountAsync());
 
-        await _client.DeleteAsync("queue/broken/items/x");
+        await _client.DeleteAsync($"queue/broken/items/{RandomId}");
         Assert.Equal(3, await queue.DequeueAsync());
     }
 
@@ -198,7 +200,7 @@ public sealed class QueueTests(ClusterFixture nodes)
         var queue = new DistributedQueue<string>(_client, "queue/mixed");
         for (var attempt = 0; attempt < 9; attempt++)
         {
-            await _client.PutAsync("queue/mixed/items/x", "\"bad\"");
+            await _client.PutAsync($"queue/mixed/items/{RandomId}", "\"bad\"");
         }
 
         await queue.EnqueueAsync("new");

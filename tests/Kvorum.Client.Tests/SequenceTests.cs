@@ -56,12 +56,12 @@ public sealed class SequenceTests(ClusterFixture nodes)
     [Fact]
     public async Task What_is_no_value_of_the_type_is_named_by_its_key()
     {
-        await _client.PutAsync("list/broken/x", "seven");
+        await _client.PutAsync($"list/broken/{7:x36}", "seven");
 
         var failure = await Assert.ThrowsAsync<KvorumUnreadableValueException>(
             () => new DistributedList<int>(_client, "list/broken").ReadAsync());
 
-        Assert.Equal("list/broken/x", failure.Key);
+        Assert.Equal($"list/broken/{7:x36}", failure.Key);
     }
 
     [Fact]

@@ -10,8 +10,9 @@ namespace Kvorum.Client;
 /// appends, even if nodes fail. Items appended together are adjacent, and all readers see the same order.</para>
 /// <para>After a <see cref="KvorumOutcomeUnknownException"/> or a cancellation, an item is appended either once,
 /// possibly later, or not at all.</para>
-/// <para>Each item is a key under <c>NAME/</c>. An append costs one write, whatever the list's length; a read loads the
-/// whole list. There is no access by index: save a <see cref="ListPosition"/> to resume from an item.</para>
+/// <para>Each item is a key <c>NAME/ID</c>, and other keys under <c>NAME/</c> are left alone. An append costs one
+/// write, whatever the list's length; a read loads the whole list. There is no access by index: save a
+/// <see cref="ListPosition"/> to resume from an item.</para>
 /// </remarks>
 public sealed class DistributedList<T>
     where T : notnull
@@ -19,9 +20,11 @@ public sealed class DistributedList<T>
     private readonly KvorumClient _client;
     private readonly ValueCodec<T> _codec;
     private readonly string _prefix;
+    private readonly Bytes _folder;
     private readonly KeyRange _range;
+    private readonly OwnKeys _keys;
 
-    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>.</param>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
     public DistributedList(KvorumClient client, string name)
@@ -29,14 +32,14 @@ public sealed class DistributedList<T>
     {
     }
 
-    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>.</param>
     /// <param name="type">Source-generated JSON metadata, for trimmed and AOT applications.</param>
     public DistributedList(KvorumClient client, string name, JsonTypeInfo<T> type)
         : this(client, name, new JsonValueSerializer<T>(type))
     {
     }
 
-    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>.</param>
     /// <param name="serializer">Converts values to and from bytes.</param>
     public DistributedList(KvorumClient client, string name, IValueSerializer<T> serializer)
     {
@@ -45,7 +48,9 @@ public sealed class DistributedList<T>
         _client = client;
         _codec = new ValueCodec<T>(serializer, client.ChangedValues);
         _prefix = $"{name}/";
-        _range = KeyRange.Prefix(_prefix);
+        _folder = _prefix;
+        _range = ItemKeys.RangeOf(_folder);
+        _keys = new OwnKeys(client, _range, IsOwn);
     }
 
     /// <summary>Appends an item. Completes when a majority of the nodes has it on disk.</summary>
@@ -69,9 +74,9 @@ public sealed class DistributedList<T>
     public async Task<IReadOnlyList<ListItem<T>>> ReadAsync(CancellationToken cancel = default) =>
         (await ReadAsync(after: null, mayResume: false, cancel).ConfigureAwait(false)).Items;
 
-    /// <summary>Counts the items.</summary>
-    public Task<long> CountAsync(CancellationToken cancel = default) =>
-        _client.CountAsync(_range, options: null, cancel);
+    /// <summary>Counts the items, by reading their keys.</summary>
+    public async Task<long> CountAsync(CancellationToken cancel = default) =>
+        (await _keys.CountAsync(cancel).ConfigureAwait(false)).Count;
 
     /// <summary>
     /// Reads the list, yields the items after a position in order, and then yields new items as they are appended,
@@ -126,59 +131,38 @@ public sealed class DistributedList<T>
     }
 
     /// <summary>Removes an item.</summary>
-    /// <returns>Whether the item existed.</returns>
+    /// <returns>Whether this list had the item.</returns>
     public Task<bool> RemoveAsync(ListItem<T> item, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(item);
-        return _client.DeleteAsync(item.Key, options: null, cancel);
+        return IsOwn(item.Key) ? _client.DeleteAsync(item.Key, options: null, cancel) : Task.FromResult(false);
     }
 
-    /// <summary>Atomically removes all items.</summary>
+    /// <summary>
+    /// Removes all items that exist when the call begins. That is atomic for up to 128 items. A longer list may take
+    /// several writes, oldest items first, if it is appended to meanwhile or shares its prefix with many collections.
+    /// </summary>
     /// <returns>The number of items removed.</returns>
-    public Task<long> ClearAsync(CancellationToken cancel = default) =>
-        _client.DeleteAsync(_range, options: null, cancel);
+    public Task<long> ClearAsync(CancellationToken cancel = default) => _keys.ClearAsync(cancel);
 
     /// <param name="mayResume">
-    /// Whether to continue at a newer revision if a compaction interrupts the read. Items appended meanwhile are left
-    /// out. Restarting instead would never finish if the cluster compacts faster than the list can be read.
+    /// Whether to continue if a compaction interrupts the read. Items never change, so the only difference is that
+    /// items removed in the meantime are missing.
     /// </param>
     private async Task<(IReadOnlyList<ListItem<T>> Items, long Revision)> ReadAsync(
         ListPosition? after, bool mayResume, CancellationToken cancel)
     {
-        var rest = _range;
-        var revision = 0L;
-        var replaced = CancellationToken.None;
         var found = new List<ListItem<T>>();
-        while (true)
+        var revision = await _keys.ReadAsync(Add, mayResume, cancel).ConfigureAwait(false);
+        return (InOrder(found), revision);
+
+        void Add(KeyValue item)
         {
-            try
+            if (after is null || ItemKeys.PositionOf(item) > after)
             {
-                var pages = _client.PagesAsync(rest, new ListOptions { SkipsCount = true }, cancel);
-                await foreach (var page in pages.ConfigureAwait(false))
-                {
-                    if (revision == 0)
-                    {
-                        revision = page.Revision;
-                        replaced = _client.ClusterReplaced;
-                    }
-
-                    found.AddRange(page.Items.Where(IsWanted).Select(ToItem));
-                    rest = page.Items is [.., var last] ? rest with { From = (byte[])[.. last.Key.Span, 0] } : rest;
-                }
-
-                return !replaced.IsCancellationRequested
-                    ? (InOrder(found), revision)
-                    : throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
-            }
-            catch (KvorumCompactedException e) when (mayResume && !e.IsClusterReplaced)
-            {
-                // Continue with the remaining keys at a newer revision. Items never change, so the only difference is
-                // that items removed in the meantime are missing.
+                found.Add(ToItem(item));
             }
         }
-
-        bool IsWanted(KeyValue item) =>
-            item.CreateRevision <= revision && (after is null || ItemKeys.PositionOf(item) > after);
     }
 
     /// <summary>Returns the items appended in the watch's next batch; null if the list must be read again.</summary>
@@ -187,7 +171,7 @@ public sealed class DistributedList<T>
         try
         {
             return await changes.MoveNextAsync().ConfigureAwait(false)
-                ? InOrder(changes.Current.Changes.Where(change => change.Current.Version == 1)
+                ? InOrder(changes.Current.Changes.Where(change => change.Current.Version == 1 && IsOwn(change.Key))
                     .Select(change => ToItem(change.Current)))
                 : null;
         }
@@ -196,6 +180,8 @@ public sealed class DistributedList<T>
             return null; // The missed changes were compacted, but the items still exist.
         }
     }
+
+    private bool IsOwn(Bytes key) => ItemKeys.IsIn(_folder.Span, key.Span);
 
     private ListItem<T> ToItem(KeyValue item) =>
         new(_codec.Decode(item.Value, item.Key, item.ModRevision), ItemKeys.PositionOf(item), item.Key);

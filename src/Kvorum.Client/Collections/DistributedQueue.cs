@@ -35,7 +35,7 @@ public sealed class DistributedQueue<T>
     private readonly QueueConsumer<T> _consumer;
     private readonly ConcurrentDictionary<QueueWorker<T>, bool> _workers = new();
 
-    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>.</param>
     /// <param name="ttl">
     /// How long an item stays reserved for a consumer that has failed, before the item returns to the queue. Defaults
     /// to <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
@@ -47,7 +47,7 @@ public sealed class DistributedQueue<T>
     {
     }
 
-    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>.</param>
     /// <param name="type">Source-generated JSON metadata, for trimmed and AOT applications.</param>
     /// <param name="ttl">
     /// How long an item stays reserved for a consumer that has failed, before the item returns to the queue. Defaults
@@ -58,7 +58,7 @@ public sealed class DistributedQueue<T>
     {
     }
 
-    /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Items are stored under <c>NAME/</c>.</param>
     /// <param name="serializer">Converts values to and from bytes.</param>
     /// <param name="ttl">
     /// How long an item stays reserved for a consumer that has failed, before the item returns to the queue. Defaults
@@ -201,18 +201,19 @@ public sealed class DistributedQueue<T>
 
     /// <summary>Counts the items, including those that are taken or delayed, but no dead letters.</summary>
     public Task<long> CountAsync(CancellationToken cancel = default) =>
-        _client.CountAsync(KeyRange.Prefix(_keys.Items), options: null, cancel);
+        QueueKeys.CountAsync(_client, _keys.Items, cancel);
 
     /// <summary>Yields the dead letters at a single revision, in no particular order.</summary>
     public async IAsyncEnumerable<DeadLetter<T>> ReadDeadLettersAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         var errors = new LetterErrors(_client, _keys);
-        var pages = _client.PagesAsync(KeyRange.Prefix(_keys.Dead), new() { SkipsCount = true }, cancellationToken);
+        var pages = _client.PagesAsync(ItemKeys.RangeOf(_keys.Dead), new() { SkipsCount = true }, cancellationToken);
         await foreach (var page in pages.ConfigureAwait(false))
         {
-            var texts = await errors.ReadAsync(page.Items, cancellationToken).ConfigureAwait(false);
-            foreach (var item in page.Items)
+            KeyValue[] letters = [.. page.Items.Where(item => _keys.IsLetter(item.Key))];
+            var texts = await errors.ReadAsync(letters, cancellationToken).ConfigureAwait(false);
+            foreach (var item in letters)
             {
                 yield return new DeadLetter<T>(
                     item, texts.GetValueOrDefault(item.Key), errors,

@@ -29,7 +29,10 @@ public sealed class DistributedSet<T>
     private readonly Bytes _prefix;
     private readonly KeyRange _range;
 
-    /// <param name="name">Members are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <summary>Null if the members are not JSON, so that every key under the prefix is one.</summary>
+    private readonly OwnKeys? _jsonKeys;
+
+    /// <param name="name">Members are stored under <c>NAME/</c>.</param>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
     public DistributedSet(KvorumClient client, string name)
@@ -37,15 +40,18 @@ public sealed class DistributedSet<T>
     {
     }
 
-    /// <param name="name">Members are stored under <c>NAME/</c>, which nothing else may use.</param>
+    /// <param name="name">Members are stored under <c>NAME/</c>.</param>
     /// <param name="type">Source-generated JSON metadata, for trimmed and AOT applications.</param>
     public DistributedSet(KvorumClient client, string name, JsonTypeInfo<T> type)
         : this(client, name, new JsonValueSerializer<T>(type))
     {
     }
 
-    /// <param name="name">Members are stored under <c>NAME/</c>, which nothing else may use.</param>
-    /// <param name="serializer">Converts values to and from bytes.</param>
+    /// <param name="name">Members are stored under <c>NAME/</c>.</param>
+    /// <param name="serializer">
+    /// Converts values to and from bytes. Unless it is a <see cref="JsonValueSerializer{TValue}"/>, any key can be a
+    /// member, so nothing else may use the prefix.
+    /// </param>
     public DistributedSet(KvorumClient client, string name, IValueSerializer<T> serializer)
     {
         ArgumentNullException.ThrowIfNull(client);
@@ -54,6 +60,7 @@ public sealed class DistributedSet<T>
         _codec = new ValueCodec<T>(serializer, client.ChangedValues);
         _prefix = $"{name}/";
         _range = KeyRange.Prefix(_prefix);
+        _jsonKeys = serializer is JsonValueSerializer<T> ? new OwnKeys(client, _range, IsJsonMember) : null;
     }
 
     /// <summary>Adds a member.</summary>
@@ -101,9 +108,10 @@ public sealed class DistributedSet<T>
         return result.Succeeded || result.Steps[0].Item is not null;
     }
 
-    /// <summary>Counts the members.</summary>
-    public Task<long> CountAsync(CancellationToken cancel = default) =>
-        _client.CountAsync(_range, options: null, cancel);
+    /// <summary>Counts the members. With JSON, that reads them.</summary>
+    public async Task<long> CountAsync(CancellationToken cancel = default) => _jsonKeys is null
+        ? await _client.CountAsync(_range, options: null, cancel).ConfigureAwait(false)
+        : (await _jsonKeys.CountAsync(cancel).ConfigureAwait(false)).Count;
 
     /// <summary>Yields all members at a single revision, ordered by their serialized bytes.</summary>
     /// <exception cref="KvorumUnreadableValueException">
@@ -111,16 +119,23 @@ public sealed class DistributedSet<T>
     /// </exception>
     public async IAsyncEnumerable<T> ReadAsync([EnumeratorCancellation] CancellationToken cancel = default)
     {
-        await foreach (var item in _client.ScanAsync(_range, options: null, cancel).ConfigureAwait(false))
+        var pages = _client.PagesAsync(_range, new ListOptions { IsKeysOnly = true, SkipsCount = true }, cancel);
+        await foreach (var page in pages.ConfigureAwait(false))
         {
-            yield return _codec.Decode(item.Key.Memory[_prefix.Length..], item.Key, item.ModRevision);
+            foreach (var item in page.Items.Where(item => _jsonKeys is null || IsJsonMember(item.Key)))
+            {
+                yield return _codec.Decode(item.Key.Memory[_prefix.Length..], item.Key, item.ModRevision);
+            }
         }
     }
 
-    /// <summary>Atomically removes all members.</summary>
+    /// <summary>
+    /// Removes all members that exist when the call begins. That is atomic, except that a large set may take several
+    /// writes if members are added meanwhile, or if it shares its prefix with many collections.
+    /// </summary>
     /// <returns>The number of members removed.</returns>
     public Task<long> ClearAsync(CancellationToken cancel = default) =>
-        _client.DeleteAsync(_range, options: null, cancel);
+        _jsonKeys?.ClearAsync(cancel) ?? _client.DeleteAsync(_range, options: null, cancel);
 
     /// <summary>
     /// Starts a transaction with the condition that this key exists and has an empty value, which is how releases up to
@@ -176,6 +191,8 @@ public sealed class DistributedSet<T>
             Marked = [.. encoded.Marked.Select(KeyOf)],
         };
     }
+
+    private bool IsJsonMember(Bytes key) => MemberKeys.IsJson(key.Span[_prefix.Length..]);
 
     private byte[] KeyOf(Bytes member) => [.. _prefix.Span, .. member.Span];
 }

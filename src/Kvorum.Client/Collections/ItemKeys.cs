@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Globalization;
 
 namespace Kvorum.Client;
@@ -12,6 +13,20 @@ internal static class ItemKeys
     public const int AppendMax = 128;
 
     private const int IndexDigits = 4;
+
+    private static readonly SearchValues<byte> Digits = SearchValues.Create("0123456789abcdef"u8);
+
+    /// <summary>
+    /// Whether the key is the folder followed by an id of 36 hexadecimal digits. Every release has given the items of
+    /// lists and queues such keys, so any other key under the folder belongs to something else.
+    /// </summary>
+    public static bool IsIn(ReadOnlySpan<byte> folder, ReadOnlySpan<byte> key) =>
+        key.Length == folder.Length + QueueId.Length && key.StartsWith(folder)
+        && !key[folder.Length..].ContainsAnyExcept(Digits);
+
+    /// <summary>The range of a folder's ids, from the one that begins with <paramref name="first"/>.</summary>
+    public static KeyRange RangeOf(Bytes folder, string first = "0") =>
+        KeyRange.Between(QueueKeys.Join(folder, first), QueueKeys.Join(folder, "g"));
 
     /// <exception cref="ArgumentOutOfRangeException">There are no items, or too many for one transaction.</exception>
     public static Transaction Append(string prefix, IReadOnlyList<Bytes> values)

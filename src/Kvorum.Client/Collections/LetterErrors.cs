@@ -121,7 +121,10 @@ internal sealed class LetterErrors(KvorumClient client, QueueKeys keys, bool sto
             .Then([.. page.Items.Select(error => Step.List(KeyRange.Of(LetterOf(error.Key)), SweepPage))]);
         var letters = await client.CommitAsync(reads, options: null, stop).ConfigureAwait(false);
         Step[] deletes =
-            [.. page.Items.Where((_, i) => letters.Steps[i].Item is null).Select(error => Step.Delete(error.Key))];
+        [
+            .. page.Items.Where((error, i) => letters.Steps[i].Item is null && keys.IsLetter(LetterOf(error.Key)))
+                .Select(error => Step.Delete(error.Key)),
+        ];
         if (deletes.Length > 0)
         {
             await client.CommitAsync(new Transaction().Then(deletes), options: null, stop).ConfigureAwait(false);

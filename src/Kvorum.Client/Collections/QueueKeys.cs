@@ -30,7 +30,8 @@ internal sealed class QueueKeys(string name)
     /// The key range of the items that still have the timestamped key under which they were enqueued. In this range,
     /// keys sort in the order of the queue.
     /// </summary>
-    public KeyRange Enqueued => KeyRange.Between(Items, Join(Items, QueueId.First(ItemState.Held)));
+    public KeyRange Enqueued =>
+        KeyRange.Between(Join(Items, QueueId.First(ItemState.Enqueued)), Join(Items, QueueId.First(ItemState.Held)));
 
     /// <summary>
     /// The key range that holds the items reserved by consumers (<see cref="ItemState.Held"/>), and after them the
@@ -38,8 +39,11 @@ internal sealed class QueueKeys(string name)
     /// </summary>
     public KeyRange Scheduled => KeyRange.Between(Enqueued.End, Join(Items, QueueId.First(ItemState.Dead)));
 
-    /// <summary>The range of items with random ids, whose queue order is given only by their revisions.</summary>
-    public KeyRange Unordered => KeyRange.Between(Scheduled.End, KeyRange.Prefix(Items).End);
+    /// <summary>
+    /// The range of items with random ids, whose queue order is given only by their revisions. It also has the keys of
+    /// collections with names such as <c>NAME/items/eu</c>.
+    /// </summary>
+    public KeyRange Unordered => ItemKeys.RangeOf(Items, QueueId.First(ItemState.Dead));
 
     public static Bytes Join(Bytes folder, Bytes id) => (byte[])[.. folder.Span, .. id.Span];
 
@@ -52,11 +56,34 @@ internal sealed class QueueKeys(string name)
     /// </summary>
     public static long AttemptOf(KeyValue item) => QueueId.Of(item.Key.Span).Attempts + item.Version;
 
+    /// <summary>Counts the items or the dead letters. The server counts those with ordered ids.</summary>
+    /// <param name="folder"><see cref="Items"/> or <see cref="Dead"/>.</param>
+    public static async Task<long> CountAsync(KvorumClient client, Bytes folder, CancellationToken cancel)
+    {
+        var random = ItemKeys.RangeOf(folder, QueueId.First(ItemState.Dead + 1));
+        var ordered = KeyRange.Between(Join(folder, QueueId.First(ItemState.Enqueued)), random.From);
+        var (count, revision) = await new OwnKeys(client, random, key => ItemKeys.IsIn(folder.Span, key.Span))
+            .CountAsync(cancel).ConfigureAwait(false);
+        try
+        {
+            // An item with a random id may move to an ordered one, so count both kinds at one revision.
+            var options = new ReadOptions { AtRevision = count > 0 ? revision : null };
+            return count + await client.CountAsync(ordered, options, cancel).ConfigureAwait(false);
+        }
+        catch (KvorumCompactedException)
+        {
+            var all = new OwnKeys(client, ItemKeys.RangeOf(folder), key => ItemKeys.IsIn(folder.Span, key.Span));
+            return (await all.CountAsync(cancel).ConfigureAwait(false)).Count;
+        }
+    }
+
+    public bool IsItem(Bytes key) => ItemKeys.IsIn(Items.Span, key.Span);
+
+    public bool IsLetter(Bytes key) => ItemKeys.IsIn(Dead.Span, key.Span);
+
     public Bytes MarkerOf(Bytes item) => Join(Taken, item.Memory[Items.Length..]);
 
-    public KeyRange MarkersOf(KeyRange items) => KeyRange.Between(
-        MarkerOf(items.From),
-        items.End.Span.StartsWith(Items.Span) ? MarkerOf(items.End) : KeyRange.Prefix(Taken).End);
+    public KeyRange MarkersOf(KeyRange items) => KeyRange.Between(MarkerOf(items.From), MarkerOf(items.End));
 
     /// <summary>
     /// Converts watch events to changes in the items' availability, in the order in which they must be applied. The
@@ -64,8 +91,8 @@ internal sealed class QueueKeys(string name)
     /// </summary>
     public IEnumerable<ItemChange> ChangesOf(IEnumerable<(Bytes Key, long Revision, bool IsDelete)> events) =>
         from change in events
-        let isItem = change.Key.Span.StartsWith(Items.Span)
-        where isItem || change.Key.Span.StartsWith(Taken.Span)
+        let isItem = IsItem(change.Key)
+        where isItem || ItemKeys.IsIn(Taken.Span, change.Key.Span)
         let isFree = isItem != change.IsDelete
 
         // Within one revision, sort the changes that make an item unavailable after those that make it available.

@@ -50,7 +50,7 @@ internal static class QueueMetrics
 
         Latest.TryRemove(worker, out _);
 
-        Task<long> CountAsync(Bytes prefix) => client.CountAsync(KeyRange.Prefix(prefix), options: null, stop);
+        Task<long> CountAsync(Bytes folder) => QueueKeys.CountAsync(client, folder, stop);
     }
 
     private static IEnumerable<Measurement<long>> Observe(Func<Counts, long> select) =>

@@ -101,7 +101,7 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
         var free = new List<KeyValue>();
         while (true)
         {
-            free.AddRange(page.Items.Where(item => !taken.Contains(keys.MarkerOf(item.Key))));
+            free.AddRange(page.Items.Where(item => keys.IsItem(item.Key) && !taken.Contains(keys.MarkerOf(item.Key))));
             if (free.Count(item => !unmovable.Contains(item.Key)) >= FrontMax || !page.HasMore)
             {
                 return new QueueFront([.. free.Take(FrontMax + unmovable.Count)], revision, Wait: null);
@@ -138,7 +138,7 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
                 .ConfigureAwait(false);
             var marked = markers.Items.Select(marker => marker.Key).ToHashSet();
             var isDelayed = false;
-            foreach (var item in page.Items)
+            foreach (var item in page.Items.Where(item => keys.IsItem(item.Key)))
             {
                 var id = QueueId.Of(item.Key.Span);
                 var isMarked = marked.Contains(keys.MarkerOf(item.Key));

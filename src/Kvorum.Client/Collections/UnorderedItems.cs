@@ -54,9 +54,7 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
 
         var markers = await client.ListAsync(keys.MarkersOf(keys.Unordered), KeysOnly, cancel).ConfigureAwait(false);
         var marked = markers.Items.ToDictionary(marker => marker.Key);
-        var limit = ScanKeysMax + marked.Count + skipped.Count;
-        var oldest = KeysOnly with { Order = KeyOrder.CreateRevision, Limit = limit };
-        var page = await client.ListAsync(keys.Unordered, oldest, cancel).ConfigureAwait(false);
+        var page = await ListOldestAsync(ScanKeysMax + marked.Count + skipped.Count, cancel).ConfigureAwait(false);
         var items = page.Items.Where(item => !IsDelay(marked.GetValueOrDefault(keys.MarkerOf(item.Key))))
             .Where(item => !skipped.Contains(item.Key)).OrderBy(PositionOf).ToList();
         var knownTo = page.HasMore ? page.Items[^1].CreateRevision : page.Revision;
@@ -79,6 +77,28 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
 
     private static (List<(KeyValue, long)>, long) Result(IEnumerable<KeyValue> free, long knownTo) =>
         ([.. free.OrderBy(PositionOf).Take(QueueReader.FrontMax).Select(item => (item, PositionOf(item)))], knownTo);
+
+    /// <summary>Lists the oldest items, however many older keys of other collections lie among them.</summary>
+    private async Task<KeyPage> ListOldestAsync(int limit, CancellationToken cancel)
+    {
+        var oldest = KeysOnly with { Order = KeyOrder.CreateRevision, Limit = limit };
+        var page = await client.ListAsync(keys.Unordered, oldest, cancel).ConfigureAwait(false);
+        List<KeyValue> own = [.. page.Items.Where(item => keys.IsItem(item.Key))];
+        if (!page.HasMore || own.Count == page.Items.Count)
+        {
+            return page with { Items = own };
+        }
+
+        own.Clear();
+        var revision = await new OwnKeys(client, keys.Unordered, keys.IsItem).ListAsync(own.Add, cancel)
+            .ConfigureAwait(false);
+        return page with
+        {
+            Items = [.. own.OrderBy(item => item.CreateRevision).Take(limit)],
+            HasMore = own.Count > limit,
+            Revision = revision,
+        };
+    }
 
     /// <returns>
     /// <c>Free</c> holds the first items in <c>known</c> that are still available. <c>Keys</c> is <c>known</c> without

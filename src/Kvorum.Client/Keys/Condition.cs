@@ -50,9 +50,14 @@ public sealed class Condition
         Of(key, how, V3.Compare.Types.CompareTarget.Lease, compare => compare.Lease = leaseId);
 
     /// <summary>The range has no key.</summary>
-    internal static Condition Empty(KeyRange range)
+    internal static Condition Empty(KeyRange range) => ForAll(range, Missing(range.From));
+
+    /// <summary>No key of the range was created after the revision.</summary>
+    internal static Condition NoneCreatedAfter(KeyRange range, long revision) =>
+        ForAll(range, CreateRevision(range.From, revision + 1, Comparison.Less));
+
+    private static Condition ForAll(KeyRange range, Condition condition)
     {
-        var condition = Missing(range.From);
         condition.Message.RangeEnd = Messages.ToPb(range.End);
         return condition;
     }

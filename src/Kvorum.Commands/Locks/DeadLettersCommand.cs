@@ -36,11 +36,15 @@ internal static class DeadLettersCommand
             var keys = new QueueKeys(parsed.GetRequiredValue(name));
             var shown = (int)(parsed.GetValue(limit) ?? 100);
             var letters = new List<KeyValue>();
-            var options = new ListOptions { Limit = shown + 1, SkipsCount = true };
-            var pages = cluster.PagesAsync(KeyRange.Prefix(keys.Dead), options, cancel);
+            var options = new ListOptions { FirstPageKeysMax = shown + 1, SkipsCount = true };
+            var pages = cluster.PagesAsync(ItemKeys.RangeOf(keys.Dead), options, cancel);
             await foreach (var page in pages.ConfigureAwait(false))
             {
-                letters.AddRange(page.Items);
+                letters.AddRange(page.Items.Where(item => keys.IsLetter(item.Key)).Take(shown + 1 - letters.Count));
+                if (letters.Count > shown)
+                {
+                    break;
+                }
             }
 
             var errors = await new LetterErrors(cluster, keys).ReadAsync(letters, cancel).ConfigureAwait(false);
@@ -108,10 +112,7 @@ internal static class DeadLettersCommand
     {
         try
         {
-            var any = new ListOptions { Limit = 1, IsKeysOnly = true, SkipsCount = true };
-            var items = await cluster.ListAsync(KeyRange.Prefix(new QueueKeys(name).Items), any, cancel)
-                .ConfigureAwait(false);
-            if (items.Items.Count == 0)
+            if (await QueueKeys.CountAsync(cluster, new QueueKeys(name).Items, cancel).ConfigureAwait(false) == 0)
             {
                 Console.Error.WriteLine(
                     $"The queue {UserInputText.Quote(name)} is empty or does not exist. 'kvorum queues' lists the "
@@ -131,12 +132,12 @@ internal static class DeadLettersCommand
     private static async IAsyncEnumerable<Bytes> AllAsync(
         KvorumClient cluster, QueueKeys keys, [EnumeratorCancellation] CancellationToken cancel)
     {
-        var range = KeyRange.Prefix(keys.Dead);
+        var range = ItemKeys.RangeOf(keys.Dead);
         var options = new ListOptions { Limit = 1_000, IsKeysOnly = true, SkipsCount = true };
         while (true)
         {
             var page = await cluster.ListAsync(range, options, cancel).ConfigureAwait(false);
-            foreach (var letter in page.Items)
+            foreach (var letter in page.Items.Where(item => keys.IsLetter(item.Key)))
             {
                 yield return letter.Key;
             }
@@ -156,8 +157,9 @@ internal static class DeadLettersCommand
     {
         foreach (var id in ids)
         {
-            if (await cluster.CountAsync(KeyRange.Of(QueueKeys.Join(keys.Dead, id)), options: null, cancel)
-                .ConfigureAwait(false) == 0)
+            var key = QueueKeys.Join(keys.Dead, id);
+            if (!keys.IsLetter(key)
+                || await cluster.CountAsync(KeyRange.Of(key), options: null, cancel).ConfigureAwait(false) == 0)
             {
                 throw new CommandFailedException(
                     ExitCode.NotFound,

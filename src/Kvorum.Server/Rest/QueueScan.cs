@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
+using ItemKeys = Kvorum.Client.ItemKeys;
 using ItemState = Kvorum.Client.ItemState;
 using LetterErrors = Kvorum.Client.LetterErrors;
 using QueueId = Kvorum.Client.QueueId;
@@ -80,7 +81,8 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
         void Count(ReadOnlySpan<byte> part, RowTest visit)
         {
             RenewRows();
-            Visit(view, [.. folder, .. part], view.Revision, visit);
+            byte[] subfolder = [.. folder, .. part];
+            Visit(view, subfolder, view.Revision, (in row) => !ItemKeys.IsIn(subfolder, row.Key) || visit(row));
             isPartial |= IsPartial;
         }
     }
