@@ -10,7 +10,8 @@ namespace Kvorum.Node;
 /// <remarks>
 /// The main workers are the replica (consensus), the log writer (durability), the applier (state machine) and the
 /// snapshot worker (slow file I/O). They communicate through queues and never wait for one another. During a log
-/// repair, <see cref="PeerLogRepair"/> runs instead of the replica.
+/// repair, <see cref="PeerLogRepair"/> runs instead of the replica. Callers of this class are resumed in batches, so
+/// their continuations must not block. The <see cref="IKvorum"/> of an embedded node has no such rule.
 /// </remarks>
 public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 {

@@ -133,6 +133,9 @@ internal static partial class Log
     [LoggerMessage(2051, LogLevel.Error, "Node '{Name}' did not close cleanly after it stopped.")]
     public static partial void EmbeddedNodeNotClosed(this ILogger logger, Exception error, string name);
 
+    [LoggerMessage(2059, LogLevel.Error, "A watch's callback failed. It is not called again before the next Take.")]
+    public static partial void WatchCallbackFailed(this ILogger logger, Exception error);
+
     [LoggerMessage(2052, LogLevel.Information, "Waiting for a majority of the cluster's members: {Reason}")]
     public static partial void WaitingForQuorum(this ILogger logger, string reason);
 

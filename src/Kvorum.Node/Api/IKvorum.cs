@@ -150,8 +150,10 @@ public interface IKvorum
     /// a node that is cut off from the cluster delivers them late.
     /// </summary>
     /// <param name="onReady">
-    /// Called on another thread when events are available, and not again until <c>Watcher.Take</c> has been called. It
-    /// must not block or call the node.
+    /// Called when events may be available, and not again until <c>Watcher.Take</c> has been called. An embedded or
+    /// test node calls it on the thread pool, never concurrently, and logs its exceptions. A call may still be under
+    /// way when the watcher is disposed. A <see cref="KvorumNode"/> itself calls it under a lock, so there it must not
+    /// block or call the node.
     /// </param>
     Watcher Watch(WatchOptions options, Action<Watcher> onReady);
 

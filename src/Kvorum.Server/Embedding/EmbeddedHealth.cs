@@ -26,7 +26,7 @@ internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
             return new HealthCheckResult(stopped, ended);
         }
 
-        var checks = await readiness.ReadyAsync(cancellationToken).ConfigureAwait(false);
+        var checks = await ApplicationCalls.Isolate(readiness.ReadyAsync(cancellationToken)).ConfigureAwait(false);
         string[] failures = [.. checks.Select(check => check.Failure).OfType<string>().Distinct()];
         failures = failures.Length > 0 ? failures : [.. server.SelfCheck.Report().Failures];
         if (failures.Length == 0)

@@ -125,10 +125,6 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             {
                 await Kvorum.ReadAsync(anyKey, Consistency.Linearizable, server.Context.Gate.Timeout, cancel)
                     .ConfigureAwait(false);
-
-                // Continue on another thread. The caller typically blocks in the host's Run() next, and must not do so
-                // on the thread that completes other requests.
-                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
                 return;
             }
             catch (KvorumException error) when (error is not NodeStoppedException)
@@ -143,9 +139,12 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Handles an HTTP request whose path is relative to the node's root.</summary>
+    /// <summary>
+    /// Handles an HTTP request whose path is relative to the node's root. The response is written in the node's batch,
+    /// and the application's middleware resumes outside it.
+    /// </summary>
     public Task HandleAsync(HttpContext http) => _routes is { } routes
-        ? routes(http)
+        ? ApplicationCalls.Isolate(routes(http))
         : ProblemWriter.WriteAsync(
             http, Problem.NodeStopped, "The node has not started yet; retry, or use another node.");
 

@@ -7,8 +7,10 @@ namespace Kvorum.Server;
 /// Gives code in this process access to the node. Every operation goes through the <see cref="RequestGate"/>.
 /// </summary>
 /// <param name="gate">Returns the gate; throws while an embedded node has not started.</param>
-/// <param name="hasSpans">Whether to create tracing spans. False for the server's own background work.</param>
-internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) : IKvorum
+/// <param name="isForApplication">
+/// Whether calls have tracing spans, and resume through <see cref="ApplicationCalls"/>. False for the server's work.
+/// </param>
+internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication = true) : IKvorum
 {
     public NodeStatus Status => gate().Status;
 
@@ -22,7 +24,7 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
 
     private IKvorum Running => gate().RunningNode;
 
-    private bool IsTraced => hasSpans && Spans.IsOn;
+    private bool IsTraced => isForApplication && Spans.IsOn;
 
     public AuthState Auth => gate().Auth;
 
@@ -42,33 +44,37 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
 
     public Task<IReadOnlyList<long>> LeasesOfAsync(
         string user, int limit, TimeSpan timeout, CancellationToken cancel) =>
-        Running.LeasesOfAsync(user, limit, timeout, cancel);
+        ForCaller(Running.LeasesOfAsync(user, limit, timeout, cancel));
 
-    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) => IsTraced
-        ? LocalSpans.RunAsync(command.Kind.ToString(), Status, (self: this, command, timeout, cancel), static call =>
-            call.self.SubmitAsync(call.command, call.timeout, call.cancel))
-        : SubmitAsync(command, timeout, cancel);
+    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
+        ForCaller(IsTraced
+            ? LocalSpans.RunAsync(
+                command.Kind.ToString(), Status, (self: this, command, timeout, cancel),
+                static call => call.self.SubmitAsync(call.command, call.timeout, call.cancel))
+            : SubmitAsync(command, timeout, cancel));
 
     public Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
-        Running.AreLeasedKeysReadableAsync(user, cancel);
+        ForCaller(Running.AreLeasedKeysReadableAsync(user, cancel));
 
     public Task<RangeResult> ReadAsync(
-        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel) => IsTraced
+        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel) => ForCaller(IsTraced
         ? LocalSpans.RunAsync("Range", Status, (self: this, query, consistency, timeout, cancel), static call =>
             call.self.Running.ReadAsync(call.query, call.consistency, call.timeout, call.cancel))
-        : Running.ReadAsync(query, consistency, timeout, cancel);
+        : Running.ReadAsync(query, consistency, timeout, cancel));
 
     public Task<CommandResult> ReadAsync(
-        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel) => IsTraced
+        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel) => ForCaller(IsTraced
         ? LocalSpans.RunAsync("Txn", Status, (self: this, txn, consistency, timeout, cancel), static call =>
             call.self.Running.ReadAsync(call.txn, call.consistency, call.timeout, call.cancel))
-        : Running.ReadAsync(txn, consistency, timeout, cancel);
+        : Running.ReadAsync(txn, consistency, timeout, cancel));
 
-    public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel) => Running.HashAsync(query, cancel);
+    public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel) =>
+        ForCaller(Running.HashAsync(query, cancel));
 
-    public Task<NodeCapture> CaptureAsync(CancellationToken cancel) => Running.CaptureAsync(cancel);
+    public Task<NodeCapture> CaptureAsync(CancellationToken cancel) => ForCaller(Running.CaptureAsync(cancel));
 
-    public Watcher Watch(WatchOptions options, Action<Watcher> onReady) => Running.Watch(options, onReady);
+    public Watcher Watch(WatchOptions options, Action<Watcher> onReady) =>
+        Running.Watch(options, isForApplication ? ApplicationCalls.Isolate(onReady, gate().Logger) : onReady);
 
     public KeyValue? ReadBefore(ReadOnlyMemory<byte> key, long revision) => Running.ReadBefore(key, revision);
 
@@ -77,23 +83,27 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
     public long LeaseSecondsLeft(long id) => Running.LeaseSecondsLeft(id);
 
     public Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel) =>
-        Running.FindLeaseAsync(id, withKeys, timeout, cancel);
+        ForCaller(Running.FindLeaseAsync(id, withKeys, timeout, cancel));
 
     public Task<IReadOnlyList<long>> LeasesAsync(TimeSpan timeout, CancellationToken cancel) =>
-        Running.LeasesAsync(timeout, cancel);
+        ForCaller(Running.LeasesAsync(timeout, cancel));
 
     public Task<IReadOnlyList<Alarm>> AlarmsAsync(TimeSpan timeout, CancellationToken cancel) =>
-        Running.AlarmsAsync(timeout, cancel);
+        ForCaller(Running.AlarmsAsync(timeout, cancel));
 
     public Task<MemberChangePlan> ChangeMembersAsync(
         MemberChange change, bool isDryRun, TimeSpan timeout, CancellationToken cancel) =>
-        Running.ChangeMembersAsync(change, isDryRun, timeout, cancel);
+        ForCaller(Running.ChangeMembersAsync(change, isDryRun, timeout, cancel));
 
     public Task TransferLeadershipAsync(ulong? to, TimeSpan timeout, CancellationToken cancel) =>
-        Running.TransferLeadershipAsync(to, timeout, cancel);
+        ForCaller(Running.TransferLeadershipAsync(to, timeout, cancel));
 
     public Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
-        Running.FinalizeUpgradeAsync(timeout, cancel);
+        ForCaller(Running.FinalizeUpgradeAsync(timeout, cancel));
+
+    private Task<T> ForCaller<T>(Task<T> call) => isForApplication ? ApplicationCalls.Isolate(call) : call;
+
+    private Task ForCaller(Task call) => isForApplication ? ApplicationCalls.Isolate(call) : call;
 
     /// <summary>
     /// Proposes a command. While authentication is on, a command that names no user runs as

@@ -48,6 +48,7 @@ internal sealed class RequestGate
         _requiresAuth = options.Auth.IsRequired;
         _awaitsAuth = options.Auth.IsAwaited;
         Tenants = new TenantLedger(() => Auth, time);
+        Logger = logger;
         Shortages = new Shortages(logger, time);
         Budget = new MemoryBudget(options.BudgetBytes, options.AnswerBytesMax, Timeout, Tenants, Shortages, time);
         LocalNode?.Admission.OnWait = Shortages.CountWait;
@@ -76,6 +77,8 @@ internal sealed class RequestGate
     public long TtlSecondsMin { get; }
 
     public AuthState Auth => _authBeforeRestart is { } before && !_node.IsAuthKnown ? before : _node.Auth;
+
+    public ILogger Logger { get; }
 
     /// <inheritdoc cref="IKvorum.IsAuthKnown"/>
     public bool IsAuthKnown => _node.IsAuthKnown || _authBeforeRestart is not null;
@@ -233,5 +236,5 @@ internal sealed class RequestGate
         }
     }
 
-    public IKvorum ForServer() => new GatedKvorum(() => this, hasSpans: false);
+    public IKvorum ForServer() => new GatedKvorum(() => this, isForApplication: false);
 }
