@@ -15,7 +15,7 @@ internal static class Shop
         builder.AddKvorum(options =>
         {
             options.Name = $"shop-{settings.Shop}";
-            options.DataPath = Path.Combine(settings.DataPath, options.Name);
+            options.DataPath = settings.DataPath is { } data ? Path.Combine(data, options.Name) : null;
             options.HistoryBytesMax = 64 << 20; // Undo then reaches back through the last 64 MiB of changes.
             for (var shop = 1; shop <= ShopSettings.Shops; shop++)
             {

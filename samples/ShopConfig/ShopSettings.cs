@@ -7,9 +7,11 @@ namespace ShopConfig;
 /// <param name="Port">
 /// The first shop's port; the others have those after it, and ten above each the shops speak with each other.
 /// </param>
-/// <param name="DataPath">A directory that is made when missing; each shop has one of its own in it.</param>
+/// <param name="DataPath">
+/// A directory that is made when missing; each shop has one of its own in it. Null for the default of development.
+/// </param>
 /// <param name="HasParent">The shop ends when its standard input does.</param>
-internal sealed record ShopSettings(int Shop, int Port, string DataPath, bool HasParent)
+internal sealed record ShopSettings(int Shop, int Port, string? DataPath, bool HasParent)
 {
     public const int Shops = 3;
 
@@ -21,7 +23,7 @@ internal sealed record ShopSettings(int Shop, int Port, string DataPath, bool Ha
         return new ShopSettings(
             Shop: arguments.GetValue("shop", 0),
             Port: arguments.GetValue("port", 5001),
-            DataPath: Path.GetFullPath(arguments.GetValue("data", "kvorum-data")!), // It has a default.
+            DataPath: arguments["data"] is { } data ? Path.GetFullPath(data) : null,
             HasParent: arguments.GetValue("parent", false));
     }
 
@@ -34,6 +36,6 @@ internal sealed record ShopSettings(int Shop, int Port, string DataPath, bool Ha
     [
         "--shop", shop.ToString(CultureInfo.InvariantCulture),
         "--port", Port.ToString(CultureInfo.InvariantCulture),
-        "--data", DataPath,
+        .. DataPath is null ? [] : (string[])["--data", DataPath],
     ];
 }

@@ -108,7 +108,7 @@ internal static class ThreeShops
             Take a shop away, and go on in the others:
               {(OperatingSystem.IsWindows() ? "Stop-Process" : "kill -9")} {shops[0].Id}
               curl -X PUT {settings.Url(2)}/prices/tea/3.00
-            Ctrl-C ends them all; what they know stays in {settings.DataPath}.
+            Ctrl-C ends them all; what they know stays in {settings.DataPath ?? Path.GetFullPath("kvorum-data")}.
             """);
     }
 

@@ -10,7 +10,7 @@ var copy = builder.Configuration.GetValue("copy", 0); // 1 to 3 in a cluster, or
 builder.AddKvorum(options =>
 {
     options.Name = $"ledger{copy}";
-    options.DataPath = Path.Combine(builder.Configuration["data"] ?? "kvorum-data", options.Name);
+    options.DataPath = builder.Configuration["data"] is { } data ? Path.Combine(data, options.Name) : null;
     foreach (var member in copy == 0 ? [0] : (int[])[1, 2, 3])
     {
         options.Members[$"ledger{member}"] = new($"http://127.0.0.1:{port + 10 + member}");

@@ -19,6 +19,7 @@ public sealed class EmbeddedNodeTests
         var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings
         {
             DisableDefaults = true,
+            EnvironmentName = Environments.Development,
             ContentRootPath = root.FullName,
         });
         builder.AddKvorum();

@@ -123,7 +123,7 @@ public sealed class EmbeddedUpkeepTests
     }
 
     [Fact]
-    public async Task RocksDB_is_closed_when_a_program_stops_on_the_thread_that_completed_its_read()
+    public async Task RocksDB_is_closed_when_a_program_blocks_on_its_stop_after_one_of_several_reads()
     {
         await using var programs = new ProgramSet(1);
         await programs.StartAsync(1, options => options.UseRocksDb());
@@ -137,7 +137,8 @@ public sealed class EmbeddedUpkeepTests
         Task<bool> ReadAndRestartAsync()
         {
             var caller = Thread.CurrentThread;
-            return programs.Kvorum(1).GetTextAsync("key", cancel: Cancel).ContinueWith(
+            Task[] reads = [.. Enumerable.Range(0, 8).Select(_ => programs.Kvorum(1).GetTextAsync("key", Cancel))];
+            return reads[0].ContinueWith(
                 _ => Thread.CurrentThread != caller && Task.Run(RestartAsync, Cancel).Wait(Timeout.Infinite, Cancel),
                 Cancel, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         }

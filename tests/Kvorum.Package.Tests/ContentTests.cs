@@ -160,7 +160,7 @@ public sealed class ContentTests(PackageFeed feed)
         await Tool.DotnetAsync(folder, "build", "-o", "out", Tool.CompilerServer);
 
         Assert.Empty(Directory.GetFiles($"{folder}/out", "member.json", SearchOption.AllDirectories));
-        Assert.Equal("7", await Tool.DotnetAsync(folder, "out/rocks.dll"));
+        Assert.Equal("7", await Tool.DotnetAsync(folder, "out/rocks.dll", "--environment", "Development"));
         Assert.True(File.Exists($"{folder}/kvorum-data/node/engine/CURRENT"));
     }
 

@@ -87,6 +87,7 @@ public sealed class DevelopmentToolTests(PackageFeed feed)
             new Dictionary<string, string>
             {
                 ["ASPNETCORE_URLS"] = url,
+                ["DOTNET_ENVIRONMENT"] = "Development", // As the launch profile of 'dotnet new web' sets it.
                 ["DOTNET_TC_CallCounting"] = "1",
                 ["MSBUILDDISABLENODEREUSE"] = "1",
                 ["UseSharedCompilation"] = "false",

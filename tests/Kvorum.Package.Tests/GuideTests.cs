@@ -33,9 +33,9 @@ public sealed class GuideTests(PackageFeed feed) : IDisposable
     {
         var port = FreePorts.Block(24);
         var shop = await BuildShopAsync(port);
-        using var first = _user.Start(shop, "exec out/shop --copy 1");
-        using var second = _user.Start(shop, "exec out/shop --copy 2");
-        using var third = _user.Start(shop, "exec out/shop --copy 3");
+        using var first = _user.Start(shop, "exec out/shop --environment Development --copy 1");
+        using var second = _user.Start(shop, "exec out/shop --environment Development --copy 2");
+        using var third = _user.Start(shop, "exec out/shop --environment Development --copy 3");
         await Wait.UntilAsync("the start", 2 * Wait.Usual, () => new[] { first, second, third }
             .All(copy => copy.HasExited || copy.Output.Contains("Now listening")));
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });

@@ -167,6 +167,11 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             throw new IOException(OptionNames.InProperties(error.Message), error);
         }
 
+        if (isEmpty)
+        {
+            DefaultDirectory.HideFromGit(_environment.ContentRootPath, settings);
+        }
+
         if (isEmpty && settings is { InitialCluster.Count: > 1, IsExistingCluster: false })
         {
             _logger.EmbeddedNodeIsEmpty(settings.Name, settings.DataPath);
@@ -189,6 +194,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     /// touches real data or peers. A single node under test also gets a temporary directory instead of the default one,
     /// so that tests do not share data.
     /// </summary>
+    /// <exception cref="OptionsValidationException">The data directory breaks a rule of the default one.</exception>
     private ServerOptions ChooseSettings()
     {
         var options = ToolHost.IsBuild ? new KvorumOptions() : _options.Get(_key);
@@ -198,7 +204,11 @@ internal sealed class EmbeddedNode : IAsyncDisposable
             AppDomain.CurrentDomain.ProcessExit += DisposeAtExit;
         }
 
-        return EmbeddedOptions.Of(options, _key, _temporary?.FullName ?? _environment.ContentRootPath);
+        var settings = EmbeddedOptions.Of(options, _key, _temporary?.FullName ?? _environment.ContentRootPath);
+        var isTool = ToolHost.IsBuild || _isUnderTest || ToolHost.HasTestFactory;
+        return !isTool && DefaultDirectory.FindRefusal(options, settings, _environment) is { } refusal
+            ? throw new OptionsValidationException(_key, typeof(KvorumOptions), [refusal])
+            : settings;
     }
 
     /// <summary>

@@ -49,7 +49,8 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
         var peerUrl = PeerUrlOf(options, name);
         var dataPath = options.DataPath is { Length: > 0 } typed
             ? DataPathCheck.Resolve(typed, root)
-            : Path.Combine(root, options.DataPath ?? Path.Combine("kvorum-data", name));
+            : options.DataPath is null ? DefaultDirectory.Of(root, name)
+            : root;
         if (options.Engine is null && Directory.Exists(Path.Combine(dataPath, "engine")))
         {
             throw new ArgumentException(

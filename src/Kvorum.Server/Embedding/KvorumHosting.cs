@@ -32,7 +32,8 @@ public static class KvorumHosting
     /// first. It uses the application's clock and loggers, reads no configuration and never exits the process.
     /// </summary>
     /// <param name="configure">
-    /// Sets the options, which are validated at startup. Without it, the node forms a single-node cluster.
+    /// Sets the options, which are validated at startup. Without it, the node forms a single-node cluster. Outside the
+    /// Development environment, a new node needs <see cref="KvorumOptions.DataPath"/>.
     /// </param>
     /// <returns>The same builder.</returns>
     /// <exception cref="InvalidOperationException">Such a node is already registered.</exception>

@@ -14,6 +14,13 @@ internal static class ToolHost
         is "GetDocument.Insider" or "dotnet-swagger" or "NSwag.AspNetCore.Launcher";
 
     /// <summary>
+    /// Whether this process has loaded <c>WebApplicationFactory</c>. With <c>UseKestrel</c>, nothing else shows that a
+    /// host is under test.
+    /// </summary>
+    public static bool HasTestFactory => AppDomain.CurrentDomain.GetAssemblies()
+        .Any(assembly => assembly.GetName().Name == "Microsoft.AspNetCore.Mvc.Testing");
+
+    /// <summary>
     /// Whether the host uses <c>WebApplicationFactory</c>'s test server. This inspects the service registrations
     /// instead of resolving <c>IServer</c>, which would create Kestrel too early.
     /// </summary>

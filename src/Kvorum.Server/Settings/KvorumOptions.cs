@@ -16,8 +16,9 @@ public sealed class KvorumOptions
     public string? Name { get; set; }
 
     /// <summary>
-    /// The node's own data directory, absolute or relative to the content root. Default: "kvorum-data/NAME", or a
-    /// temporary directory for a single node under <c>WebApplicationFactory</c>.
+    /// The node's own data directory, absolute or relative to the content root. Choose one that deployments keep.
+    /// A new node requires it, except in the Development environment. Default: "kvorum-data/NAME", or a temporary
+    /// directory for a single node under <c>WebApplicationFactory</c>.
     /// </summary>
     public string? DataPath { get; set; }
 
