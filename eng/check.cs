@@ -89,10 +89,11 @@ if (!OperatingSystem.IsLinux())
     return 2;
 }
 
-string[] allTurns = ["wine", "releases", "chart"];
+// Every third seed takes no turn, so the turn is independent of what even and odd seeds choose.
+string[] allTurns = ["wine", "chart"];
 var seed = ReadSeed();
 var turns = Environment.GetEnvironmentVariable("KVORUM_TEST_TURNS")?.Split(' ', StringSplitOptions.RemoveEmptyEntries)
-    ?? (isLong || asked.Count > 0 ? allTurns : [allTurns[(seed ?? 0) % allTurns.Length]]);
+    ?? (isLong || asked.Count > 0 ? allTurns : [.. allTurns.Skip((seed ?? 0) % 3).Take(1)]);
 if (seed is null || turns.Except(allTurns).Any())
 {
     Console.Error.WriteLine($"Expected a number from 0 to {int.MaxValue} in KVORUM_TEST_SEED, and any of "

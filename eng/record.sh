@@ -88,8 +88,14 @@ record_interface() {
   sed "1s/$last_commit/$commit/" "$released/$last_commit/interface.txt" |
     PROBES=$probes awk '$0 == "# end" && ENVIRON["PROBES"] { print ENVIRON["PROBES"] } 1' \
       > "$released/$commit/interface.txt"
-  KVORUM_REWRITE=1 KVORUM_TEST_RELEASES=$commit dotnet test --project tests/Kvorum.System.Tests \
+  KVORUM_REWRITE=1 dotnet test --project tests/Kvorum.System.Tests \
     --filter-method '*.The_list_is_what_the_released_program_returns'
+  rm "$released/$last_commit/interface.txt"
+}
+
+record_values() {
+  KVORUM_REWRITE=1 dotnet test --project tests/Kvorum.Client.Tests \
+    --filter-method '*.The_last_release_has_its_recorded_bytes'
 }
 
 record_data
@@ -97,5 +103,6 @@ list_release
 eng/set-version.sh "$next"
 record_api
 record_interface
+record_values
 dotnet test --project tests/Kvorum.System.Tests --no-build --filter-method '*.ReleasedDataTests.A_released_*'
-echo "Recorded $name. Use its new API in ReleasedProgram.txt, under '#if SINCE_${name//./_}', and commit."
+echo "Recorded $name. Use its new API in ReleasedProgram.txt, and commit."

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds a release's program and libraries from git history, once, and prints the program's path.
-# Usage: eng/released.sh COMMIT, where COMMIT is in eng/releases.txt.
+# Usage: eng/released.sh COMMIT, where COMMIT is the last in eng/releases.txt.
 # Exits with 3 if this clone lacks the commit.
 set -euo pipefail
 commit=${1:?expected a commit of eng/releases.txt}
@@ -19,17 +19,13 @@ if [ ! -d "$target" ]; then
   source=$(mktemp -d)
   trap 'rm -rf "$source" "$target.new"' EXIT
   git -C "$root" archive "$commit" | tar -x -C "$source"
-  rm "$source/global.json" # Releases 0.1 to 0.3 refuse a later SDK.
   projects=
   for name in Kvorum.{Cli,Testing,Client.AspNetCore,ServiceDiscovery}; do
-    if [ -d "$source/src/$name" ]; then # Service discovery is new in 0.8.
-      projects+="<Project Path=\"src/$name/$name.csproj\" />"
-    fi
+    projects+="<Project Path=\"src/$name/$name.csproj\" />"
   done
   echo "<Solution>$projects</Solution>" > "$source/Released.slnx"
-  # RollForward lets releases 0.1 to 0.3 run on a later runtime.
   # A release has passed its checks, so the compiler only emits code. Its server must not inherit the lock.
-  dotnet build "$source/Released.slnx" -c Release -m:1 -v quiet -p:OutDir="$target.new/" -p:RollForward=Major \
+  dotnet build "$source/Released.slnx" -c Release -m:1 -v quiet -p:OutDir="$target.new/" \
     -p:RunAnalyzers=false -p:Features=run-nullable-analysis=never -p:WarningLevel=0 -p:GenerateDocumentationFile=false \
     -p:DebugType=none -p:ProduceReferenceAssembly=false -p:SatelliteResourceLanguages=en >&2 9>&-
   mv "$target.new" "$target"

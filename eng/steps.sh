@@ -103,9 +103,8 @@ step_release() {
 
 step_released() {
   tune_sdk
-  for commit in $KVORUM_TEST_RELEASES; do
-    eng/released.sh "$commit" || (($? == 3)) # In a shallow clone, the tests that need it skip.
-  done
+  # In a shallow clone, the tests that need it skip.
+  eng/released.sh "$(tail -n 1 eng/releases.txt | cut -d ' ' -f 2)" || (($? == 3))
 }
 
 # Lints the Go and Python clients of the comparison with a release. The build fills Go's cache for that test.
@@ -292,15 +291,12 @@ step_workflows() {
 seed=${SEED:-0}
 export KVORUM_FUZZ_SEED=$seed KVORUM_ETCD_SEED=$((seed % 1000000000)) KVORUM_PROCEDURE_SEED=$((seed % 1000000000))
 
-mapfile -t releases < <(awk '$1 !~ /^#/ && NF { print $2 }' eng/releases.txt)
 if is_long; then
   campaigns=(--filter-trait Campaign=sample Campaign=long)
-  export KVORUM_TEST_RELEASES=${releases[*]} KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000
+  export KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000
 else
   campaigns=(--filter-trait Campaign=sample)
-  export KVORUM_TEST_RELEASES=${releases[-1]} KVORUM_ETCD_REQUESTS=3000
-  # The remainder of the division by 6 has chosen the turn and the browser's tests.
-  if has_turn releases; then KVORUM_TEST_RELEASES+=" ${releases[seed / 6 % (${#releases[@]} - 1)]}"; fi
+  export KVORUM_ETCD_REQUESTS=3000
 fi
 
 # shellcheck disable=SC1091 # The step 'tools' writes it.

@@ -38,7 +38,7 @@ apt_install() {
 # clients, gcc links the native program, podman and nftables run and partition clusters, and Wine runs the Windows build.
 # The power-cut tests format images with e2fsprogs and xfsprogs. QEMU runs the machines that mmdebstrap makes.
 install_packages() {
-  # Release 0.1 loads the system's RocksDB. The libraries of redis-server come with redis-tools.
+  # The program must prefer its own RocksDB to the system's. The libraries of redis-server come with redis-tools.
   local packages=(debian-archive-keyring libc6-dev '?name(^librocksdb[0-9])' netavark aardvark-dns python3-etcd3 wine64) pair
   for pair in strace curl zsh fish chromium git gcc openssl podman runc iptables objdump:binutils \
     patchelf pyflakes3 etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \

@@ -184,9 +184,8 @@ public sealed class QueueTests(ClusterFixture nodes)
     [Trait("Campaign", "sample")]
     public async Task A_released_consumer_shares_the_queue_and_respects_delays_and_dead_letters()
     {
-        var release = ReleasedBuild.Live.FirstOrDefault(one => one is not ("0.1" or "0.2"));
-        Assert.SkipWhen(release is null, "KVORUM_TEST_RELEASES has no release since 0.3.");
-        var folder = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(release));
+        var release = ReleasedBuild.Last;
+        var folder = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync());
         var context = new AssemblyLoadContext(release);
         Array.ForEach(["Protocol", "Retries"], part => context.LoadFromAssemblyPath($"{folder}/Kvorum.{part}.dll"));
         var library = context.LoadFromAssemblyPath($"{folder}/Kvorum.Client.dll");
@@ -205,11 +204,6 @@ public sealed class QueueTests(ClusterFixture nodes)
 
         await queue.EnqueueAsync("new");
         await old.EnqueueAsync("old");
-        if (release is "0.3")
-        {
-            await (await old.TakeAsync()).DisposeAsync(); // It does not count attempts.
-        }
-
         await FailAsync(queue, attempt: 9);
         var delayed = await MarkerAsync("queue/mixed");
 
@@ -227,22 +221,6 @@ public sealed class QueueTests(ClusterFixture nodes)
         Assert.Equal(0, (long)await old.CountAsync());
         await queue.RequeueAsync(Assert.Single(await queue.ReadDeadLettersAsync().ToListAsync()));
         Assert.Equal("bad", (string)await old.DequeueAsync());
-
-        if (release is not ("0.3" or "0.4"))
-        {
-            return;
-        }
-
-        // These releases overlook a reservation that had no room for its marker. Only one consumer completes the item.
-        await queue.EnqueueAsync("held");
-        await _client.Quotas.SetPrefixAsync("queue/mixed/", new PrefixLimits { Keys = 1 });
-        await using var held = await queue.TakeAsync();
-        await _client.Quotas.RemovePrefixAsync("queue/mixed/");
-        var twice = await old.TakeAsync();
-        await twice.CompleteAsync();
-        await twice.DisposeAsync();
-        Assert.Equal("held", (string)twice.Value);
-        await Assert.ThrowsAsync<KvorumLockLostException>(() => held.CompleteAsync());
 
         static object Create(Type? type, params object?[] arguments) =>
             Activator.CreateInstance(type ?? throw new TypeLoadException(), arguments) ?? throw new TypeLoadException();

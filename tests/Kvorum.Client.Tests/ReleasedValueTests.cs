@@ -11,8 +11,12 @@ using static Kvorum.Client.Tests.ValueEffectTests;
 namespace Kvorum.Client.Tests;
 
 /// <summary>Whatever a released client stores and reads back correctly, today's does too.</summary>
-/// <remarks>It runs alone, because the time zone belongs to the process.</remarks>
+/// <remarks>
+/// It runs alone, because the time zone belongs to the process. <see cref="ReleasedValues"/> knows samples, zones,
+/// options and wrappers by their positions, so add new ones last.
+/// </remarks>
 [Collection(nameof(ReleasedValueTests))]
+[Trait("Campaign", "sample")]
 public sealed class ReleasedValueTests
 {
     private const int WrapperCount = 9;
@@ -27,51 +31,109 @@ public sealed class ReleasedValueTests
         new(JsonSerializerOptions.Web) { WriteIndented = true, NewLine = "\r\n", IndentCharacter = '\t' },
     ];
 
-    public static TheoryData<string> Releases => [.. ReleasedBuild.Live.Except(["0.1", "0.2"])];
-
-    [Theory]
-    [MemberData(nameof(Releases))]
-    [Trait("Campaign", "sample")]
-    public async Task Generated_values_are_accepted_and_read_the_same(string release)
+    [Fact]
+    public void The_bytes_of_every_release_are_read_and_found_as_members()
     {
-        var folder = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(release));
-        var library = new AssemblyLoadContext(release).LoadFromAssemblyPath($"{folder}/Kvorum.Client.dll");
-        Assert.Equal(ReleasedBuild.VersionOf(release), library.GetName().Version?.ToString(3));
-        _ = int.TryParse(Environment.GetEnvironmentVariable("KVORUM_TEST_SEED"), out var seed);
-        var random = new Random(seed);
-        Sample[] samples =
+        var recorded = ReleasedValues.Read();
+        Assert.Equal(ReleasedBuild.All[2..], recorded.Select(row => row.Release).Distinct()); // 0.3 brought JSON values.
+        var byCase = recorded.ToLookup(row => row.Case);
+        InEachSetting((setting, options) =>
+        {
+            var cases = Cases(setting, options, wrapper => Campaign.IsLong || wrapper == Campaign.Seed % WrapperCount);
+            Assert.InRange(cases.Count(one => byCase.Contains(one.Name)), cases.Length / 3, cases.Length);
+            Assert.All(cases, one => Assert.All(
+                byCase[one.Name].DistinctBy(row => (row.Value, row.Member)), row => one.Sample.Read(row, options)));
+        });
+    }
+
+    /// <summary>KVORUM_REWRITE=1 records them.</summary>
+    [Fact]
+    public async Task The_last_release_has_its_recorded_bytes()
+    {
+        if (Repository.IsRewriting)
+        {
+            var library = await LoadReleaseAsync();
+            var rows = ReleasedValues.Read().FindAll(row => row.Release != ReleasedBuild.Last);
+            InEachSetting((setting, options) => rows.AddRange(Cases(setting, options, _ => true)
+                .Select(one => one.Sample.Store(library, one.Name, options)).OfType<ReleasedValue>()));
+            ReleasedValues.Write(rows);
+        }
+
+        Assert.Contains(ReleasedValues.Read(), row => row.Release == ReleasedBuild.Last);
+    }
+
+    [Fact]
+    public async Task The_last_release_and_this_client_read_each_others_generated_values()
+    {
+        var library = await LoadReleaseAsync();
+        var random = new Random(Campaign.Seed);
+        Sample[] wrapped =
         [
-            .. Leaves(),
             .. from leaf in Leaves()
                from round in Enumerable.Range(0, Campaign.Size(sample: 1, full: WrapperCount))
                select leaf.Wrap(Campaign.IsLong ? round : random.Next(WrapperCount)).Wrap(random.Next(WrapperCount)),
         ];
+        InEachSetting((setting, options) =>
+        {
+            Sample[] all =
+            [
+                .. Cases(setting, options, _ => false).Select(one => one.Sample),
+                .. wrapped.Where(sample => options is null || (Campaign.IsLong && !sample.IsOmittedBy(options))),
+            ];
+            var correct = 0;
+            Assert.All(all, sample => correct += sample.Compare(library, options) ? 1 : 0);
+            Assert.InRange(correct, all.Length / 3, all.Length);
+        });
+    }
+
+    private static async Task<Assembly> LoadReleaseAsync()
+    {
+        var folder = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync());
+        var library = new AssemblyLoadContext(ReleasedBuild.Last).LoadFromAssemblyPath($"{folder}/Kvorum.Client.dll");
+        Assert.Equal(ReleasedBuild.VersionOf(ReleasedBuild.Last), library.GetName().Version?.ToString(3));
+        return library;
+    }
+
+    /// <summary>Runs with the default options in each time zone, and with the other options in the last.</summary>
+    private static void InEachSetting(Action<string, JsonSerializerOptions?> run)
+    {
         var (zone, culture) = (Environment.GetEnvironmentVariable("TZ"), CultureInfo.CurrentCulture);
         try
         {
             foreach (var (index, name) in Zones.Index())
             {
                 Enter(name, Culture(index));
-                Compare([.. samples, .. GetOnlyLeaves(), .. SerializedTwice()], options: null);
+                run($"zone{index}", null);
             }
 
-            var chosen = Campaign.IsLong ? samples : Leaves();
-            Assert.All(Options, options => Compare([.. chosen.Where(sample => !sample.IsOmittedBy(options))], options));
+            foreach (var (index, options) in Options.Index())
+            {
+                run($"options{index}", options);
+            }
         }
         finally
         {
             Enter(zone, culture);
         }
+    }
 
-        void Compare(Sample[] all, JsonSerializerOptions? options)
-        {
-            var correct = 0;
-            Assert.All(all, sample => correct += sample.Compare(library, options) ? 1 : 0);
+    /// <summary>Each leaf, alone and in the chosen wrappers.</summary>
+    private static (string Name, Sample Sample)[] Cases(
+        string setting, JsonSerializerOptions? options, Func<int, bool> isChosen)
+    {
+        (string Name, Sample Sample)[] Named(string kind, Sample[] samples) =>
+            [.. samples.Select((sample, index) => ($"{setting}/{kind}{index}", sample))];
 
-            // Release 0.3 loses fields and private setters, and these options omit one of the remaining wrappers.
-            var isRare = Campaign.IsLong && release is "0.3" && options is { IgnoreReadOnlyProperties: true };
-            Assert.InRange(correct, all.Length / (isRare ? 4 : 3), all.Length);
-        }
+        (string Name, Sample Sample)[] leaves =
+        [
+            .. Named("leaf", Leaves()),
+            .. from leaf in Named("leaf", Leaves())
+               from wrapper in Enumerable.Range(0, WrapperCount).Where(isChosen)
+               select ($"{leaf.Name}/wrapper{wrapper}", leaf.Sample.Wrap(wrapper)),
+        ];
+        return options is null
+            ? [.. leaves, .. Named("get-only", GetOnlyLeaves()), .. Named("twice", SerializedTwice())]
+            : [.. leaves.Where(one => !one.Sample.IsOmittedBy(options))];
     }
 
     private static void Enter(string? zone, CultureInfo culture)
@@ -165,6 +227,12 @@ public sealed class ReleasedValueTests
 
         public abstract Sample Wrap(int wrapper);
 
+        /// <returns>Null if the release does not read the value back.</returns>
+        public abstract ReleasedValue? Store(Assembly library, string name, JsonSerializerOptions? options);
+
+        /// <summary>Checks that this client reads a release's value, and finds its member in a set.</summary>
+        public abstract void Read(ReleasedValue stored, JsonSerializerOptions? options);
+
         /// <returns>Whether the release reads the value back.</returns>
         public abstract bool Compare(Assembly library, JsonSerializerOptions? options);
     }
@@ -185,43 +253,66 @@ public sealed class ReleasedValueTests
             _ => Of(() => Once().Select(_ => create()), items => string.Join(';', items.Select(show))),
         };
 
+        public override ReleasedValue? Store(Assembly library, string name, JsonSerializerOptions? options)
+        {
+            var old = SerializerOf(library, options);
+            var stored = JsonContracts.Try<object>(() => Call(old, "Serialize", new Box<T>(create())));
+            return stored is null || JsonContracts.Try(() => Show(old, stored)) != show(create())
+                ? null
+                : new(ReleasedBuild.Last, name, $"{(Bytes)(byte[])((dynamic)stored).ToArray()}", WriteMember(old));
+        }
+
+        public override void Read(ReleasedValue stored, JsonSerializerOptions? options)
+        {
+            var today = new JsonValueSerializer<Box<T>>(options);
+            Assert.Equal(show(create()), show(today.Deserialize(stored.Value).Content));
+
+            // Each process enumerates a hash set in another order, so no other process finds such a member.
+            if (stored.Case is "" || !$"{this}".Contains(nameof(ImmutableHashSet), StringComparison.Ordinal))
+            {
+                var member = today.Json.WriteMember(new(create()), isStored: true);
+                Assert.Contains(stored.Member, new[] { $"{member.Bytes}", $"{(Bytes)(member.Former ?? [])}" });
+            }
+        }
+
         public override bool Compare(Assembly library, JsonSerializerOptions? options)
         {
-            var type = library.GetType("Kvorum.Client.JsonValueSerializer`1")?.MakeGenericType(typeof(Box<T>));
-            var old = type?.GetConstructor([typeof(JsonSerializerOptions)])?.Invoke([options]);
-            Assert.NotNull(old);
             var today = new JsonValueSerializer<Box<T>>(options);
             var expected = show(create());
             var written = JsonContracts.Try(() => today.Serialize(new(create())).ToArray());
             Assert.Equal(expected, written is null ? expected : show(today.Deserialize(written).Content));
-
-            var stored = JsonContracts.Try<object>(() => Call("Serialize", new Box<T>(create())));
-            if (stored is null || JsonContracts.Try(() => ShowOld(stored)) != expected)
+            if (Store(library, name: "", options) is not { } stored)
             {
                 return false;
             }
 
-            byte[] bytes = ((dynamic)stored).ToArray();
-            Assert.Equal(expected, show(today.Deserialize(bytes).Content));
+            Read(stored, options);
             var own = today.Serialize(new(create()));
             var strict = new ChangedValuePolicy(NullLogger.Instance, refuses: true);
             Assert.Null(options is null ? Record.Exception(() => today.Json.Write(new(create()), strict)) : null);
-            var convert = stored.GetType().GetMethod("op_Implicit", [typeof(byte[])]);
-            Assert.Equal(expected, ShowOld(convert?.Invoke(null, [own.ToArray()])));
-            var member = today.Json.WriteMember(new(create()), isStored: true);
-            var oldMember = library.GetName().Version < new Version(0, 5) ? (Bytes)bytes : WriteMember(old);
-            Assert.Contains($"{oldMember}", new[] { $"{member.Bytes}", $"{(Bytes)(member.Former ?? [])}" });
+            var convert = library.GetType("Kvorum.Client.Bytes")?.GetMethod("op_Implicit", [typeof(byte[])]);
+            Assert.Equal(expected, Show(SerializerOf(library, options), convert?.Invoke(null, [own.ToArray()])));
             return true;
-
-            object? Call(string method, object? argument) => type?.GetMethod(method)?.Invoke(old, [argument]);
-
-            string ShowOld(object? json) => show(Assert.IsType<Box<T>>(Call("Deserialize", json)).Content);
         }
 
         public override string ToString() => $"{typeof(T)} in {TimeZoneInfo.Local.Id}";
 
-        /// <summary>From 0.5, a set's member may be stored with other bytes than a value.</summary>
-        private Bytes WriteMember(object serializer)
+        private static object SerializerOf(Assembly library, JsonSerializerOptions? options)
+        {
+            var type = library.GetType("Kvorum.Client.JsonValueSerializer`1")?.MakeGenericType(typeof(Box<T>));
+            var serializer = type?.GetConstructor([typeof(JsonSerializerOptions)])?.Invoke([options]);
+            Assert.NotNull(serializer);
+            return serializer;
+        }
+
+        private static object? Call(object serializer, string method, object? argument) =>
+            serializer.GetType().GetMethod(method)?.Invoke(serializer, [argument]);
+
+        private string Show(object serializer, object? json) =>
+            show(Assert.IsType<Box<T>>(Call(serializer, "Deserialize", json)).Content);
+
+        /// <summary>A set's member may be stored with other bytes than a value.</summary>
+        private string WriteMember(object serializer)
         {
             const BindingFlags Internal = BindingFlags.Instance | BindingFlags.NonPublic;
             var json = serializer.GetType().GetProperty("Json", Internal)?.GetValue(serializer);

@@ -60,7 +60,6 @@ public sealed class RehearsalTests : IDisposable
         Assert.StartsWith($"{next}-dev.", await RunAsync("eng/version.sh"));
         Assert.Equal($"## {next}-dev\n## {patch}", await RunAsync("grep -m 2 '^## ' CHANGELOG.md"));
         await RunAsync("""
-            export KVORUM_TEST_RELEASES=$(tail -n 1 eng/releases.txt | cut -d ' ' -f 2)
             dotnet test --project tests/Kvorum.Client.Tests --filter-class '*.ReleasedValueTests'
             dotnet test --project tests/Kvorum.Server.Tests --filter-method '*.The_rollback_target_*'
             """);

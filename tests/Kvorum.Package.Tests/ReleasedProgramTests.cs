@@ -7,15 +7,11 @@ namespace Kvorum.Package.Tests;
 public sealed class ReleasedProgramTests(PackageFeed feed)
 {
     /// <summary>Both runs use this server, and the second opens the first one's embedded node.</summary>
-    [Theory]
-    [ClassData(typeof(LiveReleases))]
-    public async Task A_program_compiled_against_the_release_runs_with_its_libraries_and_with_these_packages(
-        string release)
+    [Fact]
+    public async Task A_program_compiled_against_the_release_runs_with_its_libraries_and_with_these_packages()
     {
-        var released = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(release));
-        var folder = feed.NewFolder($"released-{release}");
-        string[] included = [.. ReleasedBuild.All.TakeWhile(one => one != release), release];
-        var symbols = string.Join(';', included.Select(one => $"SINCE_{one.Replace('.', '_')}"));
+        var released = Path.GetDirectoryName(await ReleasedBuild.ProgramAsync());
+        var folder = feed.NewFolder("released");
         await File.WriteAllTextAsync(Path.Combine(folder, "shop.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
@@ -24,7 +20,6 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
                 <ImplicitUsings>enable</ImplicitUsings>
                 <InvariantGlobalization>true</InvariantGlobalization>
                 <GenerateDependencyFile>false</GenerateDependencyFile>
-                <DefineConstants>{symbols}</DefineConstants>
               </PropertyGroup>
               <ItemGroup>
                 <Compile Include="{Repository.Root}/tests/Kvorum.Package.Tests/ReleasedProgram.txt" />
@@ -38,13 +33,13 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
         await Cluster.RunAsync(1, async cluster =>
         {
             var url = (await cluster.LeaderAsync()).ClientUrl;
-            Assert.Equal(Expected(included, run: 1), await Tool.DotnetAsync(folder, "out/shop.dll", url));
+            Assert.Equal(Expected(run: 1), await Tool.DotnetAsync(folder, "out/shop.dll", url));
             ReplaceLibraries(Path.Combine(folder, "out"));
-            Assert.Equal(Expected(included, run: 2), await Tool.DotnetAsync(folder, "out/shop.dll", url));
+            Assert.Equal(Expected(run: 2), await Tool.DotnetAsync(folder, "out/shop.dll", url));
         });
     }
 
-    private static string Expected(string[] releases, int run) => $"""
+    private static string Expected(int run) => $"""
         txn True coffee
         watch 2
         lease True
@@ -53,14 +48,24 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
         hosting coffee cached
         embedded {new string('x', run)}
         testing 2
+        quota True 1
+        alarms 0
+        in-process {run}
+        attempt 1 of 1
+        letter order True order
+        tokens again {run} False
+        set {run == 1} 1
+        disposal True 1
+        offers {run}
+        worker sweep 1
+        left protected
+        options dust 1
+        history again
+        for test 3 False
+        document tea
+        discovery 1
 
-        """ + (releases.Contains("0.3") ? $"quota True 1\nalarms 0\nin-process {run}\n" : "")
-        + (releases.Contains("0.4") ? $"attempt 1 of 1\nletter order True order\ntokens again {run} False\n" : "")
-        + (releases.Contains("0.4") ? $"set {run == 1} 1\n" : "")
-        + (releases.Contains("0.5") ? $"disposal True 1\noffers {run}\n" : "")
-        + (releases.Contains("0.6") ? "worker sweep 1\nleft protected\n" : "")
-        + (releases.Contains("0.7") ? "options dust 1\nhistory again\nfor test 3 False\n" : "")
-        + (releases.Contains("0.8") ? "document tea\ndiscovery 1\n" : "");
+        """;
 
     private void ReplaceLibraries(string output)
     {

@@ -29,13 +29,10 @@ public sealed class FileTransferTests
         await AgreeAsync(cluster, first, second);
     });
 
-    /// <summary>Release 0.4 gets rows, and later ones get files.</summary>
     [Fact]
     public async Task A_released_member_joins_and_opens_the_directories_of_a_sender_and_a_receiver_of_files()
     {
-        var release = ReleasedBuild.Live.FirstOrDefault(one => one is not ("0.1" or "0.2" or "0.3"));
-        Assert.SkipWhen(release is null, "KVORUM_TEST_RELEASES has no release since 0.4.");
-        var released = await ReleasedBuild.ProgramAsync(release);
+        var released = await ReleasedBuild.ProgramAsync();
         await RunAsync(released, async (cluster, first) =>
         {
             var second = cluster.Join();

@@ -12,7 +12,7 @@ public sealed class ReplicaComparisonTests
     [Fact]
     public async Task It_is_quiet_through_lag_compactions_transfers_mixed_engines_and_an_upgrade()
     {
-        var released = await ReleasedBuild.ProgramAsync(ReleasedBuild.Live[^1]);
+        var released = await ReleasedBuild.ProgramAsync();
         using var cluster = new Cluster(3, null, ["--snapshot-count=20", "--trailing-entries=5"]);
         foreach (var node in cluster.Nodes)
         {

@@ -25,16 +25,12 @@ public sealed class SmallClientTests
         }
 
         await client.PutAsync("shop/0", "changed");
-        foreach (var release in ReleasedBuild.Live.Where(release => release is not "0.1").Prepend(null))
+        foreach (var program in (string[])[KvorumProcess.Binary, await ReleasedBuild.ProgramAsync()])
         {
-            var program = release is null ? KvorumProcess.Binary : await ReleasedBuild.ProgramAsync(release);
             Assert.Equal(Keys + 1, await CountAsync(program, "get shop/ --prefix --output json"));
             Assert.Equal(700 + 1, await CountAsync(program, "get shop/ --prefix --limit 700 --output json"));
-            if (release is not "0.2")
-            {
-                var undo = $"undo --prefix shop/ --to {revision} --dry-run --output json";
-                Assert.Equal(1, await CountAsync(program, undo));
-            }
+            var undo = $"undo --prefix shop/ --to {revision} --dry-run --output json";
+            Assert.Equal(1, await CountAsync(program, undo));
         }
 
         // Counts the lines with a key or the right count, outside this process, which would hold all of the output.

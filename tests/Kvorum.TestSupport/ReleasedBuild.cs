@@ -17,8 +17,8 @@ public static class ReleasedBuild
 
     public static string[] All { get; } = [.. Listed.Select(release => release.Name)];
 
-    /// <summary>Those that tests may build and run.</summary>
-    public static string[] Live { get; } = Choose(Environment.GetEnvironmentVariable("KVORUM_TEST_RELEASES"));
+    /// <summary>The only release that tests build and run.</summary>
+    public static string Last => All[^1];
 
     public static string CommitOf(string release) => Listed.Single(one => one.Name == release).Commit;
 
@@ -31,21 +31,11 @@ public static class ReleasedBuild
             .Groups[1].Value,
         provider: null);
 
-    /// <param name="commits">Separated by spaces; none chooses every release.</param>
-    public static string[] Choose(string? commits)
+    /// <summary>The last release's program, beside its libraries. Skips the test in a clone without it.</summary>
+    public static async Task<string> ProgramAsync(string? clone = null)
     {
-        var chosen = commits?.Split(' ', StringSplitOptions.RemoveEmptyEntries) ?? [];
-        return chosen.Except(All.Select(CommitOf)).FirstOrDefault() is { } unknown
-            ? throw new FormatException($"KVORUM_TEST_RELEASES: expected commits of eng/releases.txt, found {unknown}.")
-            : [.. All.Where(release => chosen.Length == 0 || chosen.Contains(CommitOf(release)))];
-    }
-
-    /// <summary>The released program, with its libraries beside it. Skips the test in a clone without it.</summary>
-    public static async Task<string> ProgramAsync(string release, string? clone = null)
-    {
-        Assert.Contains(release, Live);
         using var build = KvorumProcess.Start(
-            "bash", [Path.Combine(clone ?? Repository.Root, "eng/released.sh"), CommitOf(release)],
+            "bash", [Path.Combine(clone ?? Repository.Root, "eng/released.sh"), CommitOf(Last)],
             new Dictionary<string, string> { ["DOTNET_TC_CallCounting"] = "1" }); // The compiler needs its optimizer.
         var code = await build.WaitForExitAsync(TimeSpan.FromMinutes(10));
         Assert.SkipWhen(code == NoSuchCommit, build.Errors);
@@ -53,9 +43,3 @@ public static class ReleasedBuild
         return build.Output;
     }
 }
-
-/// <summary>The rows of a test that reads only what was recorded.</summary>
-public sealed class AllReleases() : TheoryData<string>(ReleasedBuild.All);
-
-/// <summary>The rows of a test that builds or runs a release.</summary>
-public sealed class LiveReleases() : TheoryData<string>(ReleasedBuild.Live);

@@ -12,8 +12,7 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
     public static readonly Dictionary<string, Func<Procedure, Task>> ByName = new()
     {
         ["install"] = procedure => procedure.InstallAndRestartAllAsync(),
-        ["upgrade"] = procedure => procedure.UpgradeFromReleasedChartAsync("0.3"),
-        ["upgrade-0.4"] = procedure => procedure.UpgradeFromReleasedChartAsync("0.4"),
+        ["upgrade"] = procedure => procedure.UpgradeFromReleasedChartAsync(),
         ["rollout"] = procedure => procedure.UpgradeWithFailureHalfwayAsync(),
         ["manifests"] = procedure => procedure.ApplyOverReleasedManifestsAsync(),
         ["rollback"] = procedure => procedure.RollBackBrokenImageAsync(),
@@ -53,23 +52,21 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         await _writer.DuringAsync(() => release.UntilVotingAsync(Running(3)));
     }
 
-    private async Task UpgradeFromReleasedChartAsync(string version)
+    private async Task UpgradeFromReleasedChartAsync()
     {
-        using var released = await Chart.CheckOutAsync(version);
-        if (Campaign.IsLong && !(version == "0.3" && release.Kubelet.Network.IsIPv6)) // 0.3 listens only on IPv4.
+        using var released = await Chart.CheckOutAsync(ReleasedBuild.Last);
+        if (Campaign.IsLong)
         {
-            release.Kubelet.Programs["latest"] = $"{Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(version))}";
+            release.Kubelet.Programs["latest"] = $"{Path.GetDirectoryName(await ReleasedBuild.ProgramAsync())}";
         }
 
-        // Only the cluster's administrator can install the chart of 0.4.
-        var user = version == "0.4" ? "" : ControlPlane.Tenant;
-        await release.HelmAsync("install", "kvorum", released.At(Chart.Folder), $"--kube-as-user={user}");
+        await release.HelmAsync("install", "kvorum", released.At(Chart.Folder));
         await RollOutAsync(() => release.UpgradeAsync("--set=image.tag=new"));
     }
 
     private async Task ApplyOverReleasedManifestsAsync()
     {
-        using var released = await Chart.CheckOutAsync("0.3");
+        using var released = await Chart.CheckOutAsync(ReleasedBuild.Last);
         await release.KubectlAsync("apply", $"--kustomize={released.At("deploy/kubernetes")}");
         var manifests = await release.KubectlAsync("kustomize", Repository.At("deploy/kubernetes"));
         await RollOutAsync(

@@ -93,7 +93,7 @@ public sealed class ReleaseTests(ControlPlane plane)
     [Trait("Campaign", "sample")]
     public async Task The_plain_manifests_apply_over_the_released_ones()
     {
-        using var released = await Chart.CheckOutAsync("0.2");
+        using var released = await Chart.CheckOutAsync(ReleasedBuild.Last);
         await plane.CreateNamespaceAsync("plain");
         await plane.ApplyAsync("plain", await plane.Server.KubectlAsync("kustomize", released.At("deploy/kubernetes")));
         var before = await IdentityAsync();

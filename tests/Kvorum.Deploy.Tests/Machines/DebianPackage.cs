@@ -24,7 +24,7 @@ internal static class DebianPackage
     /// <summary>Of the newest release. Skips the test in a clone without it.</summary>
     public static async Task MakeLastAsync(Site site)
     {
-        var release = ReleasedBuild.All[^1];
+        var release = ReleasedBuild.Last;
         var commit = ReleasedBuild.CommitOf(release);
         Assert.SkipUnless(
             (await Tool.TryRunAsync(Wait.Usual, "git", ["cat-file", "-e", commit])).Code == 0,

@@ -12,9 +12,9 @@ internal sealed record Build(string Name, string Program, string Libraries)
     public static IReadOnlyDictionary<string, string> Variables { get; } =
         new Dictionary<string, string>(KvorumProcess.ShortLived) { [Optimizer] = Campaign.IsLong ? "1" : "0" };
 
-    public static async Task<Build> OfAsync(string release)
+    public static async Task<Build> ReleasedAsync()
     {
-        var program = await ReleasedBuild.ProgramAsync(release);
-        return new(release, program, Path.GetDirectoryName(program) ?? "");
+        var program = await ReleasedBuild.ProgramAsync();
+        return new(ReleasedBuild.Last, program, Path.GetDirectoryName(program) ?? "");
     }
 }

@@ -6,41 +6,23 @@ namespace Kvorum.SystemTests.Comparison;
 
 /// <summary>
 /// Makes the same calls with a release and with today's version, and fails where today's outcome is worse.
-/// tests/README.md describes the variables that choose the versions and the scenes.
+/// tests/README.md describes the variables that choose the scenes.
 /// </summary>
 [Trait("Campaign", "sample")]
 public sealed class ComparisonTests
 {
-    /// <summary>The oldest release whose library has the API that <see cref="LibraryProgram"/> uses.</summary>
-    private const string OldestRelease = "0.5";
-
     /// <summary>Of each scene in a sample.</summary>
     private const int SampleTrials = SceneComparison.RoundTrials;
 
     private static readonly string? Chosen = Environment.GetEnvironmentVariable("KVORUM_SCENES");
 
-    /// <summary>A use that the newest release broke no longer differs from it, so the older ones get samples.</summary>
-    public static TheoryData<string, bool> Releases()
+    [Fact]
+    public async Task No_outcome_is_worse_than_with_the_last_release()
     {
-        var named = Environment.GetEnvironmentVariable("KVORUM_COMPARE_OLD");
-        var older = ReleasedBuild.All[..^1].SkipWhile(release => release != OldestRelease);
-        return
-        [
-            (named ?? ReleasedBuild.All[^1], Campaign.IsLong),
-            .. older.Where(_ => Campaign.IsLong && named is null).Select(release => (release, false)),
-        ];
-    }
-
-    [Theory]
-    [MemberData(nameof(Releases))]
-    public async Task No_outcome_is_worse_than_with_release(string release, bool isWhole)
-    {
+        var (release, isWhole) = (ReleasedBuild.Last, Campaign.IsLong);
         using var directory = new TemporaryDirectory();
         var go = await ClientProgram.BuildGoAsync(directory);
-        var old = await Build.OfAsync(release);
-        var @new = Environment.GetEnvironmentVariable("KVORUM_COMPARE_NEW") is { } other
-            ? await Build.OfAsync(other)
-            : Build.Today;
+        var old = await Build.ReleasedAsync();
         var scenes = (isWhole || Chosen is not null ? Scene.All(new(Campaign.Seed)) : Scene.Sample(new(Campaign.Seed)))
             .Where(scene => Regex.IsMatch($"{scene}", Chosen ?? "")).ToList();
         Assert.NotEmpty(scenes);
@@ -62,7 +44,7 @@ public sealed class ComparisonTests
         async Task<string> CompareAsync(Scene scene, int seed)
         {
             var clock = Stopwatch.StartNew();
-            await using var comparison = new SceneComparison(scene, old, @new, go);
+            await using var comparison = new SceneComparison(scene, old, Build.Today, go);
             string text;
             ShareDifference[] shares = [];
             try

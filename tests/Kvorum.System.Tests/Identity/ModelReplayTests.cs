@@ -4,18 +4,10 @@ namespace Kvorum.SystemTests.Identity;
 [Trait("Campaign", "sample")]
 public sealed class ModelReplayTests(ITestOutputHelper output)
 {
-    private const string OldRelease = "0.5";
     private const int StepCount = 4;
 
-    /// <summary>
-    /// Of three consecutive seeds, one has a grown cluster, one a static cluster, and one machines of the old release.
-    /// The last needs a run with that release.
-    /// </summary>
-    public static TheoryData<int> Seeds { get; } =
-    [
-        .. Enumerable.Range(Campaign.Seed + 1, Campaign.Size(3, 12))
-            .Where(seed => !HasOldMachines(seed) || ReleasedBuild.Live.Contains(OldRelease)),
-    ];
+    /// <summary>Of two consecutive seeds, one has a grown cluster, and one a static cluster.</summary>
+    public static TheoryData<int> Seeds { get; } = [.. Enumerable.Range(Campaign.Seed + 1, Campaign.Size(2, 12))];
 
     [Theory]
     [MemberData(nameof(Seeds))]
@@ -23,11 +15,10 @@ public sealed class ModelReplayTests(ITestOutputHelper output)
     {
         ClusterLimitAttribute.Enter();
         var random = new Random(seed);
-        var setup = new ModelSetup(seed % 3 == 1, IsSupervised: false, HasOldMachines(seed) ? random.Next(1, 7) : 0);
-        var oldProgram = HasOldMachines(seed) ? await ReleasedBuild.ProgramAsync(OldRelease) : "";
+        var setup = new ModelSetup(seed % 2 == 1, IsSupervised: false, OldMachines: 0);
         var steps = Draw(setup, random);
         output.WriteLine($"{setup}: {string.Join(", ", steps)}");
-        using var machines = new RealMachines(setup, oldProgram);
+        using var machines = new RealMachines(setup);
 
         var world = new World(setup);
         foreach (var step in setup.Steps.Concat(steps))
@@ -48,8 +39,6 @@ public sealed class ModelReplayTests(ITestOutputHelper output)
         Assert.Contains(mount, RealSteps(world, mount));
         Assert.Empty(RealSteps(world.Slowly(mount), mount));
     }
-
-    private static bool HasOldMachines(int seed) => seed % 3 == 0;
 
     /// <summary>Draws steps whose outcome does not depend on which node is faster.</summary>
     private static List<ModelStep> Draw(ModelSetup setup, Random random)
@@ -90,9 +79,8 @@ public sealed class ModelReplayTests(ITestOutputHelper output)
         || (World.All.Except([machine]).ToArray() is [var first, var second] && world.Serves(first)
             && world.Serves(second) && world.Process(first).Leader == world.Process(second).Leader);
 
-    /// <summary>A join that finds no cluster takes a minute, and an old build cannot join a newer cluster.</summary>
+    /// <summary>A join that finds no cluster takes a minute.</summary>
     private static bool IsPredictable(World[] ends) => ends.All(end => end.Violation is null
         && Outcome.Of(end).SequenceEqual(Outcome.Of(ends[0]))
-        && !World.All.Any(node => end.Machines[node] is { Listing: Listing.Join } joiner
-            && (joiner.Disk is null || end.Setup.IsOld(node))));
+        && !World.All.Any(node => end.Machines[node] is { Listing: Listing.Join, Disk: null }));
 }

@@ -5,7 +5,7 @@ using Kvorum.Server;
 namespace Kvorum.SystemTests.Identity;
 
 /// <summary>Takes the model's steps on three real processes.</summary>
-internal sealed class RealMachines(ModelSetup setup, string oldProgram) : IDisposable
+internal sealed class RealMachines(ModelSetup setup) : IDisposable
 {
     private static readonly string[] IdentityCodes =
         ["split-cluster", "foreign-peer", "foreign-directory", "must-join", "restore-waits"];
@@ -91,7 +91,7 @@ internal sealed class RealMachines(ModelSetup setup, string oldProgram) : IDispo
         ];
         _processes[node]?.Dispose();
         _processes[node] = KvorumProcess.Start(
-            ProgramOf(node), flags, new Dictionary<string, string> { [ServeSettings.StableLeadershipVariable] = "1" });
+            KvorumProcess.Binary, flags, new Dictionary<string, string> { [ServeSettings.StableLeadershipVariable] = "1" });
     }
 
     private async Task ExpectAsync(World world)
@@ -166,11 +166,9 @@ internal sealed class RealMachines(ModelSetup setup, string oldProgram) : IDispo
 
     private async Task RunAsync(int node, params string[] arguments)
     {
-        using var command = KvorumProcess.Start(ProgramOf(node), arguments, new Dictionary<string, string>());
+        using var command = KvorumProcess.Start(KvorumProcess.Binary, arguments, new Dictionary<string, string>());
         Assert.True(await command.WaitForExitAsync(Patience) == 0, command.Errors);
     }
-
-    private string ProgramOf(int node) => setup.IsOld(node) ? oldProgram : KvorumProcess.Binary;
 
     private string DataOf(int node) => _root.At($"n{node}");
 

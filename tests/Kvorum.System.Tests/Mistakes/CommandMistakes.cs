@@ -93,25 +93,24 @@ internal static class CommandMistakes
         { Refusal = "--quota-backend-bytes.*node n2" },
     ];
 
-    /// <summary>Empty in a run whose live releases all support the latest cluster version.</summary>
-    private static Mistake[] Rollbacks => EarlierVersionRelease is not { } release ? [] :
+    /// <summary>Empty if the last release supports the latest cluster version.</summary>
+    private static Mistake[] Rollbacks => !HasNewClusterVersion ? [] :
     [
         new("upgrade: one member is rolled back after it was finalized", async s =>
         {
             await s.N3.StopAsync();
-            s.N3.Release = (release, await ReleasedBuild.ProgramAsync(release));
+            s.N3.Release = (ReleasedBuild.Last, await ReleasedBuild.ProgramAsync());
             s.TryStart(s.N3);
         })
         {
-            Setup = release is "0.1" ? Mistake.Open : Mistake.Usual,
-            Refusal = release is "0.1" ? "where 1 was expected" : "needs cluster version",
+            Refusal = "needs cluster version",
             Finding = "^node-down: n3", Advice = "do what its log says",
             Correct = s => s.N3.RestartAsync(member => member.Release = null),
         },
     ];
 
-    private static string? EarlierVersionRelease =>
-        ReleasedBuild.Live.LastOrDefault(release => ReleasedBuild.ClusterVersionOf(release) < Kv.ClusterVersion.Latest);
+    private static bool HasNewClusterVersion =>
+        ReleasedBuild.ClusterVersionOf(ReleasedBuild.Last) < Kv.ClusterVersion.Latest;
 
     /// <returns>The last revision before the accident.</returns>
     private static async Task<long> DeleteCollectionsAsync(Scene s)

@@ -8,7 +8,7 @@ internal static class ForcedClusterMistakes
     private const string Force = "--force-new-cluster";
     private const string Replaced = "replaced";
 
-    public static Mistake[] Rows => [.. OldMachines, .. WorkingClusters, .. MisplacedFlags, .. BesideRelease04];
+    public static Mistake[] Rows => [.. OldMachines, .. WorkingClusters, .. MisplacedFlags];
 
     private static Mistake[] OldMachines =>
     [
@@ -70,47 +70,6 @@ internal static class ForcedClusterMistakes
         { Finding = Mistake.SplitCluster, Advice = Mistake.Merge, Correct = s => s.MergeAsync(s.N1) },
     ];
 
-    /// <summary>Empty in a run without that release.</summary>
-    private static Mistake[] BesideRelease04 =>
-        ReleasedBuild.Live.Contains("0.4") ? [.. Release04Rows.Select(row => row with { UpgradedFrom = "0.4" })] : [];
-
-    private static Mistake[] Release04Rows =>
-    [
-        WhileOthersRun("force: the other members still run release 0.4", s => RunRelease04Async(s, s.N2, s.N3)),
-
-        new("force: members of release 0.4 return", async s =>
-        {
-            await s.ForceN1Async();
-            foreach (var member in s.All[1..])
-            {
-                member.Release = ("0.4", await ReleasedBuild.ProgramAsync("0.4"));
-                s.TryStart(member);
-            }
-        })
-        { Refusal = Replaced },
-
-        new("force: with release 0.4, and the other members return", async s =>
-        {
-            await RunRelease04Async(s, s.N1);
-            await s.ForceN1Async();
-            s.TryStart(s.N2);
-            s.TryStart(s.N3);
-        })
-        { Refusal = Replaced },
-
-        new("force: with release 0.4, while the other members still run", async s =>
-        {
-            await s.N1.StopAsync();
-            s.Hide(s.N1);
-            s.N1.Release = ("0.4", await ReleasedBuild.ProgramAsync("0.4"));
-            s.N1.Start(Force);
-            await Wait.UntilAsync("the majority's report", Wait.Usual, () =>
-                s.All[1..].All(member => member.Log.Contains("Problem split-cluster: n1")));
-            s.N1.Release = null;
-        })
-        { Finding = Mistake.TwoClusters, Advice = Mistake.Return, Correct = s => s.ReturnAsync(s.N1) },
-    ];
-
     private static Mistake[] MisplacedFlags =>
     [
         new("force: on two survivors", async s =>
@@ -170,9 +129,8 @@ internal static class ForcedClusterMistakes
         { Finding = Mistake.SplitCluster, Advice = Mistake.Merge, Correct = s => s.MergeAsync(s.N3) },
     ];
 
-    private static Mistake WhileOthersRun(string name, Func<Scene, Task>? prepare = null) => new(name, async s =>
+    private static Mistake WhileOthersRun(string name) => new(name, async s =>
     {
-        await (prepare?.Invoke(s) ?? Task.CompletedTask);
         await s.N1.StopAsync();
         await s.Deployment.ServingAsync();
         s.TryStart(s.N1, Force);
@@ -181,23 +139,6 @@ internal static class ForcedClusterMistakes
         Refusal = "still has a leader.*without --force",
         Finding = "^node-down: n1",
         Advice = Mistake.ReadLog,
-        Correct = async s =>
-        {
-            await s.N1.RestartAsync();
-            foreach (var member in s.All.Where(member => member.Release is not null))
-            {
-                await s.Deployment.SettledAsync();
-                await member.RestartAsync(_ => member.Release = null); // Or doctor finds mixed versions.
-            }
-        },
+        Correct = s => s.N1.RestartAsync(),
     };
-
-    private static async Task RunRelease04Async(Scene s, params Member[] members)
-    {
-        var release = ("0.4", await ReleasedBuild.ProgramAsync("0.4"));
-        foreach (var member in members)
-        {
-            await s.Deployment.RestartAsync(member, _ => member.Release = release);
-        }
-    }
 }

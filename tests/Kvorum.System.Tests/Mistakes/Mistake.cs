@@ -45,12 +45,6 @@ internal sealed record Mistake(string Name, Func<Scene, Task> Make)
 
     public Setup Setup { get; init; } = Usual;
 
-    /// <summary>
-    /// A release that the row starts on a member's data. The cluster begins as an upgrade from it that is not
-    /// finalized, and is finalized after the correction.
-    /// </summary>
-    public string? UpgradedFrom { get; init; }
-
     /// <summary>Changes the settings of each node before the cluster forms.</summary>
     public Action<Scene, Member>? Configure { get; init; }
 

@@ -47,17 +47,11 @@ public sealed class MistakeTests
         var scene = new Scene(deployment);
         try
         {
-            await scene.BeginAsync(mistake.Configure, mistake.UpgradedFrom);
+            await scene.BeginAsync(mistake.Configure);
             await mistake.Make(scene);
             await Ending.CheckAsync(scene, mistake);
             await (mistake.Correct?.Invoke(scene) ?? Task.CompletedTask);
             scene.ReleaseWrites();
-            if (mistake.UpgradedFrom is not null)
-            {
-                await deployment.SettledAsync();
-                await deployment.KvorumAsync("upgrade", "finalize");
-            }
-
             await deployment.CheckAsync();
         }
         catch (Exception e) when (e is not Xunit.Sdk.SkipException)

@@ -37,27 +37,10 @@ internal sealed class Scene(Deployment deployment)
 
     public string At(string name) => deployment.At(name);
 
-    /// <summary>Starts the nodes. Afterwards all of them run this build.</summary>
+    /// <summary>Starts the nodes.</summary>
     /// <param name="configure">Changes the settings of each node.</param>
-    /// <param name="upgradedFrom">A release with which n3 starts, so that the cluster forms at its version.</param>
-    public async Task BeginAsync(Action<Scene, Member>? configure, string? upgradedFrom)
-    {
-        (string Name, string Program)? release = null;
-        if (upgradedFrom is not null)
-        {
-            release = (upgradedFrom, await ReleasedBuild.ProgramAsync(upgradedFrom));
-        }
-
-        All = await deployment.StartAsync(member =>
-        {
-            member.Release = member.Name is "n3" ? release : null;
-            configure?.Invoke(this, member);
-        });
-        if (release is not null)
-        {
-            await deployment.RestartAsync(N3, member => member.Release = null);
-        }
-    }
+    public async Task BeginAsync(Action<Scene, Member>? configure) =>
+        All = await deployment.StartAsync(member => configure?.Invoke(this, member));
 
     /// <summary>Runs a command as root against the running nodes; it must succeed.</summary>
     public Task<KvorumProcess> RunAsync(params string[] arguments) => deployment.KvorumAsync(arguments);

@@ -14,9 +14,9 @@ internal static class Maintenance
         Array.ForEach(members, member => member.Start());
     }
 
-    public static async Task UpgradeAsync(Deployment deployment, string release)
+    public static async Task UpgradeAsync(Deployment deployment)
     {
-        var released = (release, await ReleasedBuild.ProgramAsync(release));
+        var released = (ReleasedBuild.Last, await ReleasedBuild.ProgramAsync());
         await deployment.StartAsync(member => member.Release = released);
         await ReplaceProgramAsync(deployment, release: null);
         await deployment.KvorumAsync("upgrade", "finalize");
@@ -24,12 +24,12 @@ internal static class Maintenance
         Assert.Equal(Kv.ClusterVersion.Latest, (int?)status["cluster_version"]);
     }
 
-    public static async Task RollBackAsync(Deployment deployment, string release)
+    public static async Task RollBackAsync(Deployment deployment)
     {
-        var released = (release, await ReleasedBuild.ProgramAsync(release));
+        var released = (ReleasedBuild.Last, await ReleasedBuild.ProgramAsync());
         await deployment.StartAsync(member => member.Release = released);
         await ReplaceProgramAsync(deployment, release: null);
-        var version = ReleasedBuild.ClusterVersionOf(release);
+        var version = ReleasedBuild.ClusterVersionOf(ReleasedBuild.Last);
         var oldest = ReleasedBuild.All.First(one => ReleasedBuild.ClusterVersionOf(one) == version);
         Assert.Equal(
             version < Kv.ClusterVersion.Latest ? oldest : null,

@@ -61,13 +61,11 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
     public IEnumerable<string> Settings => EtcdSettings.Concat(
     [
         .. Engine is null ? [] : (string[])[$"--engine={Engine}"], "--wal-segment-bytes=4MiB",
-        .. deployment.Setup.HasArchive && !LacksQuotasAndArchive(Release?.Name) ? ArchiveCheck.Flags(deployment) : [],
+        .. deployment.Setup.HasArchive ? ArchiveCheck.Flags(deployment) : [],
     ]).ExceptBy(Omitted, flag => flag.Split('=')[0]);
 
-    /// <summary>Whether it was last started with an archive, which etcd and early releases lack.</summary>
+    /// <summary>Whether it was last started with an archive, which etcd lacks.</summary>
     public bool HasArchive { get; private set; }
-
-    public static bool LacksQuotasAndArchive(string? release) => release is "0.1" or "0.2";
 
     /// <param name="once">Settings for this start only.</param>
     public void Start(params string[] once)
@@ -110,7 +108,7 @@ internal sealed class Member(Deployment deployment, string name, int port) : IDi
             deployment.Probe.Cover(ClientUrl);
         }
 
-        Spawn(Release?.Program ?? KvorumProcess.Binary, arguments, !LacksQuotasAndArchive(Release?.Name));
+        Spawn(Release?.Program ?? KvorumProcess.Binary, arguments, supportsQuotas: true);
     }
 
     private void Spawn(string program, IEnumerable<string> arguments, bool supportsQuotas)

@@ -41,7 +41,8 @@ internal static class ProcedureTable
         new("quota exceeded", Recovery.FreeSpaceAsync, setup => setup.ValueBytesMax < 1024),
         new("quota exceeded with a retention", Recovery.CompactAndDisarmAsync, KeepsAllHistory),
         new("history fills the quota", Recovery.OutgrowHistoryAsync, setup => setup.ValueBytesMax < 1024),
-        .. ReleasedBuild.Live.SelectMany(UpgradesOf),
+        new($"upgrade from {ReleasedBuild.Last}", Maintenance.UpgradeAsync),
+        new($"rollback to {ReleasedBuild.Last}", Maintenance.RollBackAsync),
         new("leader priorities with a tie-breaker", Maintenance.PlaceLeaderAsync),
         new("engine conversion", Maintenance.ConvertAsync),
         new("certificate rotation", Maintenance.RotateAsync, setup => setup.Tls != TlsKind.None),
@@ -64,21 +65,6 @@ internal static class ProcedureTable
             await first(deployment);
             await second(deployment);
         };
-
-    private static Procedure[] UpgradesOf(string release) =>
-    [
-        new($"upgrade from {release}", one => Maintenance.UpgradeAsync(one, release), setup => Runs(release, setup)),
-        new(
-            $"rollback to {release}", one => Maintenance.RollBackAsync(one, release),
-            setup => Runs(release, setup) && !(setup.HasQuotas && Member.LacksQuotasAndArchive(release))),
-    ];
-
-    private static bool Runs(string release, Setup setup) => release switch
-    {
-        "0.1" => !setup.HasUsers,
-        "0.2" => setup.ValueBytesMax < 1024, // It fails some gRPC responses above 32 KiB.
-        _ => true,
-    };
 
     /// <summary>A prefix's quota on bytes overrides the retention, and the alarm then ends by itself.</summary>
     private static bool KeepsAllHistory(Setup setup) => setup.ValueBytesMax < 1024 && !setup.HasQuotas;

@@ -4,61 +4,55 @@ using Kvorum.Commands.Serve;
 namespace Kvorum.SystemTests.Released;
 
 /// <summary>
-/// interface.txt lists probes, each followed by the names that the released program returned. Names may be added to a
+/// interface.txt lists probes, each followed by the names that the last release returned. Names may be added to a
 /// result, but none may disappear or change its type.
 /// </summary>
 public sealed class ReleasedInterfaceTests
 {
-    [Theory]
+    [Fact]
     [Trait("Campaign", "sample")]
-    [ClassData(typeof(AllReleases))]
-    public Task Commands_flags_routes_fields_metrics_and_codes_are_kept(string release) =>
-        AssertKeptAsync(release, KvorumProcess.Binary, _ => true);
+    public Task Commands_flags_routes_fields_metrics_and_codes_are_kept() =>
+        AssertKeptAsync(KvorumProcess.Binary, _ => true);
 
-    [Theory]
-    [ClassData(typeof(AllReleases))]
-    public void Every_released_flag_of_serve_is_also_a_variable_and_a_file_key(string release) => Assert.All(
-        Recorded(release).Single(entry => entry.Probe == "kvorum serve --help").Names
+    [Fact]
+    public void Every_released_flag_of_serve_is_also_a_variable_and_a_file_key() => Assert.All(
+        Recorded().Single(entry => entry.Probe == "kvorum serve --help").Names
             .Except(["exit=0", "-h", "--help", "--config-file=", "kvorum/serve"]).Select(flag => flag.Trim('-', '=')),
         key => Assert.Equal(
             $"KVORUM_{key.Replace('-', '_').ToUpperInvariant()}", ServeSettingsTable.Find(key)?.Variable));
 
     /// <summary>Replaying an archive applies its log, so the program must support its cluster version.</summary>
-    [Theory]
+    [Fact]
     [Trait("Campaign", "sample")]
-    [ClassData(typeof(LiveReleases))]
-    public async Task The_released_command_line_works_against_this_server(string release) => await AssertKeptAsync(
-        release, await ReleasedBuild.ProgramAsync(release),
+    public async Task The_released_command_line_works_against_this_server() => await AssertKeptAsync(
+        await ReleasedBuild.ProgramAsync(),
         probe => !Regex.IsMatch(probe, @"--help|^kvorum sim|^kvorum (backup verify|snapshot restore) \$DIR/archive "));
 
     /// <summary>KVORUM_REWRITE=1 records the names of a new probe.</summary>
-    [Theory]
+    [Fact]
     [Trait("Campaign", "long")]
-    [ClassData(typeof(LiveReleases))]
-    public async Task The_list_is_what_the_released_program_returns(string release)
+    public async Task The_list_is_what_the_released_program_returns()
     {
-        var program = await ReleasedBuild.ProgramAsync(release);
-        using var session = new InterfaceProbe(program, program, SettingsOf(release));
+        var program = await ReleasedBuild.ProgramAsync();
+        using var session = new InterfaceProbe(program, program, NodeSettings);
         var entries = new List<string>();
-        foreach (var (probe, _) in Recorded(release))
+        foreach (var (probe, _) in Recorded())
         {
             var names = string.Join(' ', (await session.RunAsync(probe)).Distinct());
             entries.Add($"{probe}\n{Regex.Replace(names.TrimEnd(), "(.{1,116})(?: |$)", "    $1\n")}");
         }
 
-        GeneratedPage.AssertCurrent(ListPath(release), "# begin\n", "# end\n", string.Concat(entries));
+        GeneratedPage.AssertCurrent(ListPath, "# begin\n", "# end\n", string.Concat(entries));
     }
 
-    private static string ListPath(string release) =>
-        $"tests/Kvorum.System.Tests/Released/{ReleasedBuild.CommitOf(release)}/interface.txt";
+    private static string ListPath =>
+        $"tests/Kvorum.System.Tests/Released/{ReleasedBuild.CommitOf(ReleasedBuild.Last)}/interface.txt";
 
-    /// <summary>Settings of the probed node that earlier releases lack.</summary>
-    private static string SettingsOf(string release) =>
-        Regex.Match(Repository.Read(ListPath(release)), "(?m)^# serve( .*)").Groups[1].Value;
+    private static string NodeSettings => Regex.Match(Repository.Read(ListPath), "(?m)^# serve( .*)").Groups[1].Value;
 
-    private static (string Probe, string[] Names)[] Recorded(string release) =>
+    private static (string Probe, string[] Names)[] Recorded() =>
     [
-        .. Regex.Matches(Repository.Read(ListPath(release)), @"(?m)^(\w.*)\n(?:(?: +(\S+))+\n)*")
+        .. Regex.Matches(Repository.Read(ListPath), @"(?m)^(\w.*)\n(?:(?: +(\S+))+\n)*")
             .Select(entry => (entry.Groups[1].Value, entry.Groups[2].Captures.Select(name => name.Value).ToArray())),
     ];
 
@@ -66,12 +60,12 @@ public sealed class ReleasedInterfaceTests
     private static bool Covers(string found, string name) => found.StartsWith(name, StringComparison.Ordinal)
         && (found.Length == name.Length || found[name.Length] is ':' or '.' or '[');
 
-    private static async Task AssertKeptAsync(string release, string client, Func<string, bool> includes)
+    private static async Task AssertKeptAsync(string client, Func<string, bool> includes)
     {
-        using var session = new InterfaceProbe(KvorumProcess.Binary, client, SettingsOf(release));
+        using var session = new InterfaceProbe(KvorumProcess.Binary, client, NodeSettings);
         var missing = new List<string>();
-        Assert.NotEmpty(Recorded(release));
-        foreach (var (probe, names) in Recorded(release).Where(entry => includes(entry.Probe)))
+        Assert.NotEmpty(Recorded());
+        foreach (var (probe, names) in Recorded().Where(entry => includes(entry.Probe)))
         {
             Assert.NotEmpty(names);
             var found = (await session.RunAsync(probe)).ToHashSet();

@@ -13,7 +13,7 @@ public sealed class WorkloadTests
 
     public static MatrixTheoryData<string, string> Rows { get; } = new(
         WorkloadTable.All.Where(row => row.IsInSample || Campaign.IsLong).Select(row => row.Name),
-        [Today, .. ReleasedBuild.Live]);
+        [Today, ReleasedBuild.Last]);
 
     [Theory]
     [MemberData(nameof(Rows))]
@@ -22,7 +22,7 @@ public sealed class WorkloadTests
         var row = WorkloadTable.Find(workload);
         string[] released = client == Today
             ? []
-            : [Path.GetDirectoryName(await ReleasedBuild.ProgramAsync(client)) ?? ""];
+            : [Path.GetDirectoryName(await ReleasedBuild.ProgramAsync()) ?? ""];
         var library = Path.Combine(released.FirstOrDefault(AppContext.BaseDirectory), "Kvorum.Client.dll");
         var steps = row.SampleSteps * Campaign.Size(sample: 1, full: 10);
 

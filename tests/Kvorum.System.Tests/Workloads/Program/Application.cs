@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
@@ -6,7 +5,7 @@ using Kvorum.Client;
 namespace Kvorum.Workloads;
 
 /// <summary>A workload's access to its node: a user who may read and write one prefix, and root.</summary>
-internal sealed class Application(Uri node, bool hasAuthentication) : IDisposable
+internal sealed class Application(Uri node) : IDisposable
 {
     public const string Prefix = "shop/";
 
@@ -30,35 +29,24 @@ internal sealed class Application(Uri node, bool hasAuthentication) : IDisposabl
     /// <summary>Adds the users to a new node, and starts root's monitor.</summary>
     public async Task StartAsync()
     {
-        if (hasAuthentication)
-        {
-            await EnableAuthenticationAsync();
-            var login = await PostAsync("auth/authenticate", new { name = Root, password = Password });
-            _http.DefaultRequestHeaders.TryAddWithoutValidation("Authorization", $"{login?["token"]}");
-        }
-
+        await EnableAuthenticationAsync();
+        var login = await PostAsync("auth/authenticate", new { name = Root, password = Password });
+        _http.DefaultRequestHeaders.TryAddWithoutValidation("Authorization", $"{login?["token"]}");
         await PostAsync("maintenance/status", new { });
         _ = MonitorAsync();
     }
 
     public void Dispose() => _http.Dispose();
 
-    /// <summary>A method of its own, because 0.1's client lacks these properties.</summary>
-    [MethodImpl(MethodImplOptions.NoInlining)]
-    private static KvorumClientOptions WithLogin(KvorumClientOptions options, string user) =>
-        options with { User = user, Password = Password };
-
-    private KvorumClient ConnectAs(string user)
+    private KvorumClient ConnectAs(string user) => new(new KvorumClientOptions
     {
-        var options = new KvorumClientOptions
-        {
-            Endpoints = [node],
-            Timeout = Patience,
-            PingInterval = Patience,
-            Loggers = Failures,
-        };
-        return new KvorumClient(hasAuthentication ? WithLogin(options, user) : options);
-    }
+        Endpoints = [node],
+        Timeout = Patience,
+        PingInterval = Patience,
+        Loggers = Failures,
+        User = user,
+        Password = Password,
+    });
 
     private async Task EnableAuthenticationAsync()
     {

@@ -33,9 +33,7 @@ internal static class WorkloadProgram
 
     private static async Task<int> RunTurnsAsync(string name, string url)
     {
-        // 0.1 has no authentication.
-        using var application = new Application(
-            new Uri(url), hasAuthentication: typeof(KvorumClientOptions).GetProperty("User") is not null);
+        using var application = new Application(new Uri(url));
         await application.StartAsync();
         var workload = WorkloadTable.Find(name).Create(application);
         await workload.PrepareAsync();
