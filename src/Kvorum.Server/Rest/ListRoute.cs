@@ -295,7 +295,7 @@ internal static class ListRoute
         json.WriteNumber("version"u8, row.Version);
         if (row.Lease != 0)
         {
-            json.WriteNumber("lease"u8, row.Lease);
+            json.WriteString("lease"u8, $"{row.Lease:x}");
         }
 
         json.WriteEndObject();

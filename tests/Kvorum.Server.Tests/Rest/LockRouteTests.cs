@@ -40,6 +40,18 @@ public sealed class LockRouteTests
     }
 
     [Fact]
+    public async Task A_listing_gives_a_lease_as_the_locks_do()
+    {
+        await using var cluster = await SecuredCluster.StartAsync(1);
+        await cluster.OkAsync(Root, "POST /v3/lease/grant", new { ID = $"{long.MaxValue}", TTL = 600 });
+        await cluster.OkAsync(Root, "POST /v3/kv/put", new { key = "aw==", lease = $"{long.MaxValue}" });
+
+        var listing = await cluster.OkAsync(Root, "GET /v1/kv?prefix=k");
+
+        Assert.Equal("7fffffffffffffff", (string?)listing?["items"]?[0]?["lease"]);
+    }
+
+    [Fact]
     public async Task A_holder_that_waited_holds_since_the_release_and_compaction_makes_that_a_bound()
     {
         await using var cluster = await StartAsync(enables: false);

@@ -9,6 +9,12 @@ namespace Kvorum.SystemTests.Released;
 /// </summary>
 public sealed class ReleasedInterfaceTests
 {
+    /// <summary>Released names that have changed on purpose. Each has its step in the upgrade guide.</summary>
+    private static readonly Dictionary<string, string> Changed = new()
+    {
+        [".items[].lease:number"] = ".items[].lease:string",
+    };
+
     [Fact]
     [Trait("Campaign", "sample")]
     public Task Commands_flags_routes_fields_metrics_and_codes_are_kept() =>
@@ -69,8 +75,8 @@ public sealed class ReleasedInterfaceTests
         {
             Assert.NotEmpty(names);
             var found = (await session.RunAsync(probe)).ToHashSet();
-            missing.AddRange(
-                names.Where(name => !found.Any(one => Covers(one, name))).Select(name => $"{probe}: {name}"));
+            missing.AddRange(names.Select(name => Changed.GetValueOrDefault(name, name))
+                .Where(name => !found.Any(one => Covers(one, name))).Select(name => $"{probe}: {name}"));
         }
 
         Assert.True(missing.Count == 0, $"Missing from the released interface:\n{string.Join('\n', missing)}");
