@@ -130,7 +130,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
         if (audit is not null && auditBytes > 0)
         {
-            await audit.RecordAsync(result.Status.ToString(), need, auditBytes).ConfigureAwait(false);
+            await audit.RecordAsync(result, need, auditBytes).ConfigureAwait(false);
         }
 
         _timing.LeaveNode(Memory.HoldsResponse);

@@ -16,7 +16,7 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, RequestAutho
     public string? Target { get; set; }
 
     /// <summary>Reserves space in the audit log's buffer for a command's event.</summary>
-    /// <returns>The reserved bytes, to pass to <see cref="RecordAsync"/>; 0 if such commands are not audited.</returns>
+    /// <returns>The reserved bytes, to pass to <c>RecordAsync</c>; 0 if such commands are not audited.</returns>
     /// <exception cref="Kvorum.Node.OverloadedException">The audit log cannot accept the event.</exception>
     public long Reserve(Command command) => Covers(command) ? Reserve(new AccessRequirement(Access.User, command)) : 0;
 
@@ -33,6 +33,13 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, RequestAutho
     {
         _isAudited = true;
         return log.RecordAsync(EventOf(result, need), reservedBytes);
+    }
+
+    public Task RecordAsync(in CommandResult result, in AccessRequirement need, long reservedBytes)
+    {
+        _isAudited = true;
+        var applied = result.Status is CommandStatus.Ok ? result : (CommandResult?)null;
+        return log.RecordAsync(EventOf(result.Status.ToString(), need) with { Applied = applied }, reservedBytes);
     }
 
     /// <summary>

@@ -85,6 +85,43 @@ public sealed class AuditTests : IDisposable
     }
 
     [Fact]
+    public async Task A_line_says_what_ran_and_which_revision_it_made()
+    {
+        await using var cluster = await StartAuditedAsync();
+        var key = Base64("app/limit");
+        object put = new { request_put = new { key } }, get = new { request_range = new { key } };
+        object delete = new { request_delete_range = new { key } };
+        object[] isNew = [new { key, target = "VERSION", version = 0 }];
+        var create = new { compare = isNew, success = new[] { put }, failure = new[] { get } };
+        object[] nested = [new { request_txn = create }];
+        (string Call, object Body, string Expected)[] writes =
+        [
+            ("txn", create, "ok true true: put true, get false"),
+            ("txn", create, "precondition-failed false false: put false, get true"),
+            ("txn", new { success = nested }, "ok true false: put false, get true"),
+            ("txn", new { compare = isNew, success = nested, failure = new[] { delete } },
+                "ok false true: put false, get false, delete true"),
+            ("txn", new { success = new[] { delete } }, "ok true false: delete true"),
+            ("deleterange", new { key }, "ok false delete: "),
+            ("put", new { key }, "ok true put: "),
+        ];
+
+        foreach (var (call, body, expected) in writes)
+        {
+            var response = await cluster.OkAsync(Alice, $"POST /v3/kv/{call}", body);
+            var count = Array.FindIndex(writes, write => write.Expected == expected) + 1;
+            await LabCluster.WaitAsync("the line", () => Written().Length == count);
+
+            var line = JsonNode.Parse(Written()[^1]);
+            var operations = (line?["operations"]?.AsArray() ?? []).Select(one => Fields(one, "kind ran"));
+            Assert.Equal(expected, $"{Fields(line, "result succeeded changed kind")}: {string.Join(", ", operations)}");
+            Assert.Equal($"{response?["header"]?["revision"]}", $"{line?["revision"]}");
+        }
+
+        string[] Written() => [.. File.ReadAllText(_path).Split('\n')[..^1].Where(line => line.Contains("app/limit"))];
+    }
+
+    [Fact]
     public async Task A_write_is_recorded_however_long_its_line_is()
     {
         await using var cluster = await StartAuditedAsync();
@@ -162,6 +199,9 @@ public sealed class AuditTests : IDisposable
     private string[] Lines(string fields) =>
     [
         .. File.ReadLines(_path).Where(line => line.Length > 0).Select(line => JsonNode.Parse(line))
-            .Select(line => string.Join(' ', fields.Split(' ').Select(name => line?[name]).OfType<JsonNode>())),
+            .Select(line => Fields(line, fields)),
     ];
+
+    private static string Fields(JsonNode? json, string names) =>
+        string.Join(' ', names.Split(' ').Select(name => json?[name]).OfType<JsonNode>());
 }
