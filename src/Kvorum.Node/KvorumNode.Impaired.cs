@@ -20,7 +20,10 @@ public sealed partial class KvorumNode
             return null;
         }
 
-        var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp());
+        var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp())
+        {
+            HasShortTimeout = IsShort(timeout),
+        };
         return _relay.TryAdd(renewal, pending, isProposed: false) ? Cancellable.WaitAsync(pending, cancel) : null;
     }
 

@@ -145,7 +145,7 @@ public sealed partial class KvorumNode
 
     /// <summary>Completes when this node has applied every entry that was committed before the call.</summary>
     private Task<RangeResult> ConfirmAsync(TimeSpan timeout, CancellationToken cancel) =>
-        ReadAsync(PendingRead.Confirmation(DeadlineTick(timeout)), cancel);
+        ReadAsync(PendingRead.Confirmation(DeadlineTick(timeout), IsShort(timeout)), cancel);
 
     /// <summary>Opens a view of the state, or throws if the CORRUPT alarm is raised.</summary>
     private IEngineView OpenCheckedView()

@@ -93,7 +93,7 @@ public sealed partial class KvorumNode
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         var pending = _proposals.Submit(
-            command, DeadlineTick(timeout), _time.GetTimestamp(), MayRereadRows(command), timeline);
+            command, DeadlineTick(timeout), _time.GetTimestamp(), MayRereadRows(command), timeline, IsShort(timeout));
         if (command is LeaseRenew renewal && CanRelay && _status.Current.Role is not NodeRole.Leader)
         {
             pending.IsRelayed = _relay.TryAdd(renewal, pending, isProposed: true);

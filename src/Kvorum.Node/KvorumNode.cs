@@ -93,7 +93,9 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             return IsOutdated ? ReadOnceCurrentAsync() : Task.FromResult(ReadLocally(query));
         }
 
-        return ReadAsync(new PendingRead(query, DeadlineTick(timeout), _time.GetTimestamp()), cancel);
+        return ReadAsync(
+            new PendingRead(query, DeadlineTick(timeout), _time.GetTimestamp()) { HasShortTimeout = IsShort(timeout) },
+            cancel);
 
         async Task<RangeResult> ReadOnceCurrentAsync()
         {
@@ -322,6 +324,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _replicaWorker.Wake();
         return Cancellable.WaitAsync(request, cancel);
     }
+
+    private bool IsShort(TimeSpan timeout) => timeout < _options.FairTimeoutMin;
 
     private long DeadlineTick(TimeSpan timeout)
     {

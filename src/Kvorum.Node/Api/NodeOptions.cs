@@ -250,6 +250,9 @@ public sealed record NodeOptions
     /// <summary>Replaces <see cref="ImpairmentDetector.LimitTicks"/> in tests and in the simulator.</summary>
     internal TimeSpan? ImpairedAfter { get; init; }
 
+    /// <summary>A request with a shorter timeout can fail on a healthy node, so its failure is not the node's.</summary>
+    internal TimeSpan FairTimeoutMin { get; init; } = TimeSpan.FromSeconds(1);
+
     /// <summary>
     /// The most data that an in-memory engine should hold, because other nodes use the same machine. Only history
     /// gives way to it, and only without a retention.

@@ -137,6 +137,7 @@ internal sealed class Admission(
             if (left <= timeout / 4)
             {
                 Interlocked.Increment(ref metrics.ProposalsFailed);
+                Interlocked.Add(ref metrics.OwnFailures, timeout < options.FairTimeoutMin ? 0 : 1);
                 throw Overload(LoadResource.State, "the memory for the state and results");
             }
 

@@ -30,6 +30,7 @@ internal sealed class CompletionBatcher(
     public void Fail(PendingProposal waiter, Exception error)
     {
         Interlocked.Increment(ref metrics.ProposalsFailed);
+        Interlocked.Add(ref metrics.OwnFailures, waiter.HasShortTimeout ? 0 : 1);
         Next().Add(waiter, default, error);
     }
 
@@ -43,6 +44,7 @@ internal sealed class CompletionBatcher(
     public void Fail(PendingRead read, Exception error)
     {
         Interlocked.Increment(ref metrics.ReadsFailed);
+        Interlocked.Add(ref metrics.OwnFailures, read.HasShortTimeout ? 0 : 1);
         CountIfSlow(read);
         if (error is not ReadTimeoutException || read.IsConfirmation || IsSlow(read))
         {

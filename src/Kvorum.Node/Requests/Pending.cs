@@ -16,6 +16,9 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
 
     public long AskedAt { get; } = askedAt;
 
+    /// <summary>Whether the caller's timeout is below <c>NodeOptions.FairTimeoutMin</c>.</summary>
+    public bool HasShortTimeout { get; init; }
+
     /// <summary>
     /// The command, kept only if it may be a retry. If the first attempt's result was too large for the session to
     /// cache, the command is used to read the result's rows again.
@@ -49,8 +52,15 @@ internal sealed class PendingRead(RangeQuery query, long deadlineTick, long aske
 
     public long AskedAt { get; } = askedAt;
 
-    public static PendingRead Confirmation(long deadlineTick) =>
-        new(new RangeQuery(new byte[] { 0 }, default), deadlineTick) { IsConfirmation = true };
+    /// <summary>Whether the caller's timeout is below <c>NodeOptions.FairTimeoutMin</c>.</summary>
+    public bool HasShortTimeout { get; init; }
+
+    public static PendingRead Confirmation(long deadlineTick, bool hasShortTimeout = false) =>
+        new(new RangeQuery(new byte[] { 0 }, default), deadlineTick)
+        {
+            IsConfirmation = true,
+            HasShortTimeout = hasShortTimeout,
+        };
 
     public long DeadlineTick { get; } = deadlineTick;
 }

@@ -63,7 +63,7 @@ internal sealed class Proposals(
     /// <exception cref="KvorumException">The queue is full, or the node has stopped.</exception>
     public PendingProposal Submit(
         Command command, long deadlineTick, long askedAt = 0, bool mayRereadRows = true,
-        ProposalTimeline? timeline = null)
+        ProposalTimeline? timeline = null, bool hasShortTimeout = false)
     {
         if (timeline is not null && !_isTimed)
         {
@@ -74,6 +74,7 @@ internal sealed class Proposals(
         {
             Retryable = mayRereadRows && command.Session is not null && CommandCost.NeedsView(command) ? command : null,
             Timeline = timeline,
+            HasShortTimeout = hasShortTimeout,
         };
         try
         {
@@ -83,6 +84,7 @@ internal sealed class Proposals(
         catch (OverloadedException)
         {
             Interlocked.Increment(ref metrics.ProposalsFailed);
+            Interlocked.Increment(ref metrics.OwnFailures);
             throw;
         }
     }

@@ -168,6 +168,9 @@ public sealed class NodeMetrics
     /// <summary><see cref="ReadsFailed"/> without the reads that only had too short a timeout.</summary>
     internal long ReadsUnconfirmed;
 
+    /// <summary>Failed writes and linearizable reads, without those whose callers allowed too little time.</summary>
+    internal long OwnFailures;
+
     /// <summary>The default of etcd's <c>--warning-apply-duration</c>.</summary>
     private static readonly TimeSpan SlowApply = TimeSpan.FromMilliseconds(100);
 

@@ -275,6 +275,7 @@ public sealed record ServerOptions
         HistoryAge = HistoryAge,
         HistoryRevisions = HistoryRevisions,
         HistoryBytesMax = HistoryBytesMax,
+        FairTimeoutMin = RequestTimeout / 2 < node.FairTimeoutMin ? RequestTimeout / 2 : node.FairTimeoutMin,
     };
 }
 

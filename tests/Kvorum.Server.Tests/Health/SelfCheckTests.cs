@@ -55,6 +55,25 @@ public sealed class SelfCheckTests
     }
 
     [Fact]
+    public async Task Short_deadlines_are_no_failures_of_the_node_and_hide_no_stall()
+    {
+        await using var cluster = await LabCluster.StartAsync();
+        var leader = await cluster.LeaderAsync();
+        var (first, second) = ((leader % 3) + 1, ((leader + 1) % 3) + 1);
+        var context = cluster.Servers[leader - 1].Context;
+        var (node, cancel) = (context.Gate.RunningNode, TestContext.Current.CancellationToken);
+        var put = new Kv.Put("key"u8.ToArray(), "value"u8.ToArray());
+        await node.ProposeAsync(put, Wait.Usual, cancel);
+        await cluster.BreakAsync($$"""{"kind":"slow-disk","nodes":["n{{first}}","n{{second}}"],"amount":60000}""");
+        var before = Volatile.Read(ref context.Metrics.OwnFailures);
+
+        await Assert.ThrowsAnyAsync<Node.KvorumException>(() => node.ProposeAsync(put, TimeSpan.Zero, cancel));
+        Assert.Equal(before, Volatile.Read(ref context.Metrics.OwnFailures));
+        await LabCluster.WaitAsync("a report", () => cluster.Servers[leader - 1].SelfCheck.Report().Failures.Any());
+        await cluster.HealAsync();
+    }
+
+    [Fact]
     public async Task A_follower_reports_large_writes_that_do_not_reach_the_leader_until_one_does()
     {
         await using var cluster = await LabCluster.StartAsync();

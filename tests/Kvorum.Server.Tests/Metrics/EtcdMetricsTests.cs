@@ -197,6 +197,20 @@ public sealed class EtcdMetricsTests
         Assert.Equal((slow, failed), (metrics.SlowReads, metrics.ReadsUnconfirmed));
     }
 
+    [Theory]
+    [InlineData(false, 2)]
+    [InlineData(true, 0)]
+    public void A_failure_is_the_nodes_own_unless_its_timeout_was_short(bool isShort, long own)
+    {
+        var metrics = new Node.NodeMetrics();
+        var completions = new Node.CompletionBatcher(null!, null!, TimeProvider.System, metrics); // As above.
+
+        completions.Fail(new Node.PendingProposal(0) { HasShortTimeout = isShort }, new Node.NoLeaderException());
+        completions.Fail(Node.PendingRead.Confirmation(0, isShort), new Node.ReadTimeoutException());
+
+        Assert.Equal((1, 1, own), (metrics.ProposalsFailed, metrics.ReadsFailed, metrics.OwnFailures));
+    }
+
     [Fact]
     public void Counting_a_transaction_allocates_nothing()
     {
