@@ -1,3 +1,8 @@
+if (args is [Kvorum.Commands.Locks.CommandGuard.Argument, var orders, var reports, _, ..] && OperatingSystem.IsLinux())
+{
+    return await Kvorum.Commands.Locks.CommandGuard.RunAsync(orders, reports, args[3..]);
+}
+
 Kvorum.Commands.StandardStreams.OccupyClosed();
 Kvorum.Commands.InheritedSignals.Reset();
 Kvorum.Commands.WindowsConsole.Prepare();

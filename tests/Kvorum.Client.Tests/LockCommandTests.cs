@@ -5,6 +5,9 @@ namespace Kvorum.Client.Tests;
 [Trait("Campaign", "sample")]
 public sealed class LockCommandTests(ClusterFixture nodes)
 {
+    /// <summary>Leaves an orphan in a session of its own, as a daemon's start script does.</summary>
+    private const string Detach = "echo detached $(setsid sh -c 'sleep 600 > /dev/null 2>&1 & echo $!')";
+
     [Fact]
     public async Task A_lock_is_held_until_the_end_is_asked_for()
     {
@@ -137,6 +140,60 @@ public sealed class LockCommandTests(ClusterFixture nodes)
         Assert.False(held.Lost.IsCancellationRequested);
     }
 
+    [Theory]
+    [InlineData("lost", 1)]
+    [InlineData("TERM $lock", 143)]
+    [InlineData("TERM $PPID", 143)]
+    [InlineData("KILL $lock", 137)]
+    [InlineData("KILL $PPID", 137)]
+    [InlineData("KILL 0", 137)]
+    public async Task A_detached_descendant_ends_with_the_lock(string end, int exitCode)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Needs a subreaper.");
+        var name = $"cli/{Guid.NewGuid()}";
+        var finish = end is "lost" ? "" : $"kill -{end};";
+        using var run = StartInShell("", name, $"{Detach}; {finish} exec sleep 600");
+        await WritesAsync(run, "detached");
+        if (end is "lost")
+        {
+            await nodes.Client.DeleteAsync(KeyRange.Prefix($"{name}/"));
+        }
+
+        Assert.Equal(exitCode, await run.WaitForExitAsync(Wait.Usual));
+        await Wait.UntilAsync("the worker's end", Wait.Usual, () => !IsRunning(PidOf(run, "detached")));
+    }
+
+    [Theory]
+    [InlineData("exit 0", "detached")]
+    [InlineData("kill -TERM $lock; exec sleep 600", "bystander")]
+    [InlineData("kill -KILL $lock; exec sleep 600", "bystander")]
+    [InlineData("kill -KILL $PPID; exec sleep 600", "bystander")]
+    public async Task A_normal_exit_kills_nothing_and_no_end_kills_a_bystander(string end, string survivor)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Needs a subreaper.");
+        using var run = survivor is "detached"
+            ? StartInShell("", $"cli/{Guid.NewGuid()}", $"{Detach}; {end}")
+            : StartInShell("sleep 600 > /dev/null 2>&1 & echo bystander $!;", $"cli/{Guid.NewGuid()}", end);
+
+        await run.WaitForExitAsync(Wait.Usual);
+
+        Assert.True(IsRunning(PidOf(run, survivor)));
+        using var process = System.Diagnostics.Process.GetProcessById(PidOf(run, survivor));
+        process.Kill();
+    }
+
+    [Fact]
+    public async Task The_command_keeps_its_process_group_and_its_exited_orphans_disappear()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Needs a subreaper.");
+        using var run = StartInShell(
+            "", "cli/group",
+            "orphan=$(sleep 600 > /dev/null & echo $!); kill $orphan; while kill -0 $orphan; do sleep 0.1; done; "
+                + "test $(cut -d ' ' -f 5 /proc/$$/stat) = $lock");
+
+        Assert.Equal(0, await run.WaitForExitAsync(Wait.Usual));
+    }
+
     [Fact]
     public async Task Who_listens_to_an_election_hears_who_leads()
     {
@@ -163,6 +220,31 @@ public sealed class LockCommandTests(ClusterFixture nodes)
         {
             ["KVORUM_ENDPOINTS"] = string.Join(',', nodes.Cluster.Nodes.Select(node => node.ClientUrl)),
         });
+
+    /// <summary>Runs 'lock' as the leader of a new process group. The script finds its id in $lock.</summary>
+    private KvorumProcess StartInShell(string before, string name, string script) => KvorumProcess.Start(
+        "setsid",
+        [
+            "sh", "-c", $"{before} lock=$$ exec \"$@\"", "sh", KvorumProcess.Binary, "lock", name, "--endpoints",
+            nodes.Cluster.Nodes[0].ClientUrl, "--", "sh", "-c", script,
+        ],
+        new Dictionary<string, string>());
+
+    private static int PidOf(KvorumProcess run, string label) => int.Parse(
+        run.Output.Split('\n').Single(line => line.StartsWith(label, StringComparison.Ordinal)).Split(' ')[1],
+        provider: null);
+
+    private static bool IsRunning(int pid)
+    {
+        try
+        {
+            return !File.ReadAllText($"/proc/{pid}/stat").Contains(") Z ", StringComparison.Ordinal);
+        }
+        catch (IOException)
+        {
+            return false;
+        }
+    }
 
     private static Task WritesAsync(KvorumProcess process, string text) => Wait.UntilAsync(
         $"'{text}' on stdout", Wait.Usual, () =>

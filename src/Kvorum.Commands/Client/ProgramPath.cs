@@ -33,6 +33,15 @@ internal static partial class ProgramPath
     public static string? Find(string name) => Environment.GetEnvironmentVariable("PATH")?.Split(':')
         .Select(folder => Path.Combine(folder, name)).Where(IsProgram).Select(Rooted).FirstOrDefault();
 
+    /// <summary>Returns the command that runs this program: its executable, or dotnet and kvorum.dll.</summary>
+    public static string[] ThisProgram()
+    {
+        var process = Environment.ProcessPath ?? "kvorum";
+        return Path.GetFileNameWithoutExtension(process) == "dotnet"
+            ? [process, Path.Combine(AppContext.BaseDirectory, "kvorum.dll")]
+            : [process];
+    }
+
     private static bool IsProgram(string path) => Access(path, MayExecute) == 0 && !Directory.Exists(path);
 
     /// <summary>Unlike <c>Path.GetFullPath</c>, this keeps "..", which may follow a symbolic link.</summary>

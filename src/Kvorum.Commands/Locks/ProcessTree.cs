@@ -1,14 +1,21 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Runtime.InteropServices;
 
 namespace Kvorum.Commands.Locks;
 
-/// <summary>Finds a process and its descendants. Signalling only a shell would leave its children running.</summary>
-internal static class ProcessTree
+/// <summary>Finds and stops the descendants of a process.</summary>
+internal static partial class ProcessTree
 {
     /// <summary>A field index in /proc/PID/stat, counted after the parenthesized command name.</summary>
     private const int ParentField = 1;
     private const int StartTimeField = 19;
+
+    private const int SigKill = 9;
+    private const int SigTerm = 15;
+
+    /// <summary>The interval for checking whether all processes have exited.</summary>
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Lists a process followed by its running descendants; empty if it has exited.</summary>
     public static IReadOnlyList<ProcessId> Of(int pid)
@@ -23,10 +30,39 @@ internal static class ProcessTree
         return family;
     }
 
+    /// <summary>
+    /// Sends SIGTERM to the listed processes, and SIGKILL after the grace period. Those that appear meanwhile, such as
+    /// the programs of a shell's trap, get only SIGKILL.
+    /// </summary>
+    /// <param name="list">Returns the processes that still run.</param>
+    public static async Task StopAsync(Func<IEnumerable<ProcessId>> list, TimeSpan grace)
+    {
+        var clock = Stopwatch.StartNew();
+        for (var signal = SigTerm; ; signal = 0) // Signal 0 only tests for the process.
+        {
+            ProcessId[] running = [.. list()];
+            if (running is [])
+            {
+                return;
+            }
+
+            foreach (var process in running)
+            {
+                _ = Signal(process.Id, clock.Elapsed >= grace ? SigKill : signal); // It may have just exited.
+            }
+
+            await Task.Delay(PollInterval).ConfigureAwait(false);
+        }
+    }
+
+    public static void Terminate(int pid) => _ = Signal(pid, SigTerm);
+
     /// <summary>Whether the process is still running. A new process that reuses its id does not count.</summary>
-    public static bool IsRunning(ProcessId process) => OperatingSystem.IsLinux()
-        ? Read(process.Id) is { } found && found.Process == process
-        : All().Any(one => one.Process == process);
+    public static bool IsRunning(ProcessId process) => All().Any(one => one.Process == process);
+
+    [LibraryImport("libc", EntryPoint = "kill")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int Signal(int pid, int signal);
 
     private static IEnumerable<(ProcessId Process, int Parent)> All() => OperatingSystem.IsLinux()
         ? Directory.EnumerateDirectories("/proc")

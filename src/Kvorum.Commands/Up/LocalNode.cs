@@ -115,7 +115,7 @@ internal sealed class LocalNode : IDisposable
             node.LocalNodes = inMemory;
             node.Command =
             [
-                .. ThisProgram(),
+                .. ProgramPath.ThisProgram(),
                 "serve",
                 "--name", node.Name,
                 "--data-dir", Path.GetFullPath(node.DataDir),
@@ -274,15 +274,6 @@ internal sealed class LocalNode : IDisposable
         _log.Dispose();
     }
 
-    /// <summary>Returns the command that runs this program: its executable, or dotnet and kvorum.dll.</summary>
-    internal static string[] ThisProgram()
-    {
-        var process = Environment.ProcessPath ?? "kvorum";
-        return Path.GetFileNameWithoutExtension(process) == "dotnet"
-            ? [process, Path.Combine(AppContext.BaseDirectory, "kvorum.dll")]
-            : [process];
-    }
-
     /// <summary>Whether a loopback port accepts a connection, which is closed again without any data.</summary>
     internal static bool AcceptsConnection(int port)
     {
@@ -330,7 +321,7 @@ internal sealed class LocalNode : IDisposable
     private static string[] JoinCommand(
         string name, string dataDir, int port, int nodes, string memberUrl, LocalAccess access, UpSettings settings) =>
     [
-        .. ThisProgram(),
+        .. ProgramPath.ThisProgram(),
         "serve",
         "--name", name,
         "--data-dir", dataDir,

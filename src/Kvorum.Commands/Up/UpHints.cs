@@ -1,3 +1,4 @@
+using Kvorum.Commands.Client;
 using Kvorum.Server;
 
 namespace Kvorum.Commands.Up;
@@ -14,7 +15,7 @@ internal sealed class UpHints(LocalAccess access)
         (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
             .Any(folder => Path.IsPathRooted(folder) && File.Exists(Path.Combine(folder, "kvorum")))
             ? ["kvorum"]
-            : LocalNode.ThisProgram();
+            : ProgramPath.ThisProgram();
 
     /// <summary>Formats a label followed by a client command. A long command is wrapped with backslashes.</summary>
     public string Line(string label, LocalNode node, params string[] words)

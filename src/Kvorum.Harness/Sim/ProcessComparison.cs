@@ -4,7 +4,6 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Commands;
 using Kvorum.Commands.Client;
-using Kvorum.Commands.Up;
 using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
@@ -21,7 +20,7 @@ internal sealed class ProcessComparison(ulong seed, long seeds, int workers)
         }
 
         var here = await HashesHereAsync(cancel).ConfigureAwait(false);
-        var program = LocalNode.ThisProgram();
+        var program = ProgramPath.ThisProgram();
         var others = new List<(string Name, string[] Program, (string, string)[] Settings)>
         {
             ("a fresh process", program, []),

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using Kvorum.Client;
 using Kvorum.Commands;
+using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
 using Kvorum.Commands.Up;
 using Kvorum.Server;
@@ -60,7 +61,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         // Small sizes make snapshots, segment rotation and flushes frequent.
         node.Command =
         [
-            .. program is null ? LocalNode.ThisProgram() : [program], "serve", "--lab", .. membership,
+            .. program is null ? ProgramPath.ThisProgram() : [program], "serve", "--lab", .. membership,
             "--name", node.Name, "--data-dir", node.DataDir, "--engine", EngineChoice.NameOf(_settings.Engine),
             "--listen-client-urls", UrlsOf([node]), "--listen-peer-urls", LocalNode.UrlText(node.PeerUrl),
             "--snapshot-log-bytes", "256KiB", "--trailing-entries", "100", "--wal-segment-bytes", "2MiB",
