@@ -73,15 +73,22 @@ public sealed partial class KvorumClient
 
     /// <summary>
     /// Downloads a consistent snapshot from one node without blocking writes, and verifies its SHA-256 checksum. The
-    /// snapshot is an etcd database file followed by the checksum.
+    /// snapshot is an etcd database file followed by the checksum. It holds every write that was acknowledged before
+    /// the call, so it needs a quorum.
     /// </summary>
     /// <param name="output">Written from its current position. Discard the contents if the call fails.</param>
     /// <returns>The snapshot's revision; 0 from etcd, which does not report it.</returns>
     /// <exception cref="KvorumUnavailableException">No node began the transfer, or it was interrupted.</exception>
     /// <exception cref="InvalidDataException">The received data is corrupt.</exception>
     /// <exception cref="IOException"><paramref name="output"/> cannot be written.</exception>
-    public async Task<long> SaveSnapshotAsync(
-        Stream output, IProgress<SnapshotProgress>? progress = null, CancellationToken cancel = default)
+    public Task<long> SaveSnapshotAsync(
+        Stream output, IProgress<SnapshotProgress>? progress = null, CancellationToken cancel = default) =>
+        DownloadSnapshotAsync(output, isLocal: false, progress, cancel);
+
+    /// <inheritdoc cref="SaveSnapshotAsync"/>
+    /// <param name="isLocal">Whether to accept a node's own state, which may lack acknowledged writes.</param>
+    internal async Task<long> DownloadSnapshotAsync(
+        Stream output, bool isLocal, IProgress<SnapshotProgress>? progress, CancellationToken cancel)
     {
         ArgumentNullException.ThrowIfNull(output);
         var endpoints = await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
@@ -97,13 +104,15 @@ public sealed partial class KvorumClient
             string? token = null;
             try
             {
-                // Try HTTP Basic credentials first, because logging in for a token needs a quorum, and a snapshot must
-                // be possible without a quorum. Only an etcd server insists on a token.
+                // Try HTTP Basic credentials first, because logging in for a token needs a quorum, and a local snapshot
+                // must be possible without one. Only an etcd server insists on a token.
                 token = renewals == 0 && _invoker.Login.Basic is { } basic
                     ? basic
                     : await _invoker.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
-                using var response = await endpoint.OpenAsync(EtcdMethods.Snapshot.Path, body, token, cancel)
-                    .ConfigureAwait(false);
+                await (isLocal ? Task.CompletedTask : CatchUpEtcdAsync(endpoint, token, cancel)).ConfigureAwait(false);
+                using var response = await endpoint.OpenAsync(
+                    EtcdMethods.Snapshot.Path, body, token, cancel,
+                    isLocal ? (KvorumMetadata.LocalSnapshot, "true") : null).ConfigureAwait(false);
                 causes |= Endpoint.CausesOf(response);
                 var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
                 var reader = new MessageReader<V3.SnapshotResponse>(response, stream, EtcdMethods.Snapshot.Parser);
@@ -170,6 +179,32 @@ public sealed partial class KvorumClient
         PasswordFor(node), limit, _ => { }, cancel);
 
     private string? PasswordFor(Uri node) => _options.SafeAmong([node]) is [] ? null : _invoker.Login.Basic;
+
+    /// <summary>Makes a linearizable read if the server is etcd, whose snapshots hold only its own state.</summary>
+    private static async Task CatchUpEtcdAsync(Endpoint endpoint, string? token, CancellationToken cancel)
+    {
+        await endpoint.IdentifyAsync(cancel).ConfigureAwait(false);
+        if (!endpoint.IsEtcd)
+        {
+            return;
+        }
+
+        var request = new V3.RangeRequest { Key = Messages.ToPb(KeyRange.All.From), CountOnly = true };
+        using var body = new ByteArrayContent(MessageBody.Frame(request));
+        using var response = await endpoint.OpenAsync(EtcdMethods.Range.Path, body, token, cancel)
+            .ConfigureAwait(false);
+        var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
+        var reader = new MessageReader<V3.RangeResponse>(response, stream, EtcdMethods.Range.Parser);
+        if (await reader.ReadAsync(cancel).ConfigureAwait(false) is null)
+        {
+            var (code, detail) = reader.Status();
+            throw new GrpcException(
+                code,
+                AuthErrors.RefusalOf(detail) is null
+                    ? $"{detail}. 'kvorum snapshot save --local' saves this member's own data, which may be outdated"
+                    : detail);
+        }
+    }
 
     private static async Task<long> CopyAsync(
         MessageReader<V3.SnapshotResponse> reader, Stream output, Action<SnapshotProgress> onProgress,

@@ -201,7 +201,11 @@ internal sealed class Endpoint : IDisposable
         // Identify the server first, because etcd needs a longer ping interval, which is fixed per connection.
         await IdentifyAsync(cancel).ConfigureAwait(false);
         var request = Request(path, requests);
-        request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
+        if (metadata?.Key != KvorumMetadata.LocalSnapshot)
+        {
+            request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
+        }
+
         request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "2");
         if (metadata is var (key, value))
         {
@@ -210,6 +214,12 @@ internal sealed class Endpoint : IDisposable
 
         return await CallAsync(request, authorization, cancel).ConfigureAwait(false);
     }
+
+    /// <summary>
+    /// Sends a health check to find out whether the server is etcd, unless an earlier response has already shown that.
+    /// </summary>
+    public Task IdentifyAsync(CancellationToken cancel) =>
+        _hasResponded ? Task.CompletedTask : CheckHealthAsync(HealthProbe.Grpc, cancel);
 
     public void OnLargeData()
     {
@@ -264,12 +274,6 @@ internal sealed class Endpoint : IDisposable
                 return ValueTask.FromResult(connected.PlaintextStream);
             },
         });
-
-    /// <summary>
-    /// Sends a health check to find out whether the server is etcd, unless an earlier response has already shown that.
-    /// </summary>
-    private Task IdentifyAsync(CancellationToken cancel) =>
-        _hasResponded ? Task.CompletedTask : CheckHealthAsync(HealthProbe.Grpc, cancel);
 
     private async Task<bool> CheckHealthAsync(HealthProbe probe, CancellationToken cancel)
     {

@@ -29,23 +29,28 @@ internal static class SnapshotCommand
         {
             Description = "The output file, created atomically; '-' for stdout.",
         };
+        var local = new Option<bool>("--local")
+        {
+            Description = "Rescue one node's own data without a quorum; it may lack writes.",
+        };
         var output = OutputFormat.Option();
         var client = new ClientOptions();
         var command = new Command(
             "save", "Save a consistent copy of a running cluster's keys, leases and history.")
         {
-            file, output,
+            file, local, output,
         };
         client.AddTo(command);
         command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(async stop =>
         {
             var path = PathArgument.Read("FILE", parsed.GetRequiredValue(file));
             using var cluster = client.Open(parsed);
+            var source = new Source(cluster, parsed.GetValue(local));
             try
             {
                 var saving = path is "-" or "/dev/stdout"
-                    ? SaveToStandardOutputAsync(cluster, stop)
-                    : SaveToPathAsync(cluster, path, parsed.GetRequiredValue(output), stop);
+                    ? SaveToStandardOutputAsync(source, stop)
+                    : SaveToPathAsync(source, path, parsed.GetRequiredValue(output), stop);
                 await saving.ConfigureAwait(false);
                 return ExitCode.Done;
             }
@@ -61,14 +66,14 @@ internal static class SnapshotCommand
         return command;
     }
 
-    private static async Task SaveToStandardOutputAsync(KvorumClient cluster, CancellationToken stop)
+    private static async Task SaveToStandardOutputAsync(Source source, CancellationToken stop)
     {
         if (!Console.IsOutputRedirected)
         {
             throw new UsageException("FILE: expected stdout to be a file or a pipe for '-', found a terminal.");
         }
 
-        await SaveAsync(cluster, Console.OpenStandardOutput(), stop).ConfigureAwait(false);
+        await SaveAsync(source, Console.OpenStandardOutput(), stop).ConfigureAwait(false);
         if (StandardStreams.IsOutputClosed)
         {
             throw BackupOutput.Failed("the reader of stdout closed the pipe before the end.");
@@ -90,12 +95,12 @@ internal static class SnapshotCommand
         }
     }
 
-    private static async Task SaveToPathAsync(KvorumClient cluster, string path, string format, CancellationToken stop)
+    private static async Task SaveToPathAsync(Source source, string path, string format, CancellationToken stop)
     {
         using var pipe = await Task.Run(() => BackupOutput.OpenPipe(path), stop).WaitAsync(stop).ConfigureAwait(false);
         if (pipe is not null)
         {
-            await SaveAsync(cluster, pipe, stop).ConfigureAwait(false);
+            await SaveAsync(source, pipe, stop).ConfigureAwait(false);
             return;
         }
 
@@ -111,7 +116,7 @@ internal static class SnapshotCommand
         try
         {
             using var saved = new AtomicFile(path, new FileDisk());
-            revision = await SaveAsync(cluster, saved.Content, stop).ConfigureAwait(false);
+            revision = await SaveAsync(source, saved.Content, stop).ConfigureAwait(false);
             bytes = saved.Content.Length;
             saved.Publish();
             revision = revision > 0 ? revision : RevisionIn(saved.Content, path, stop);
@@ -129,14 +134,15 @@ internal static class SnapshotCommand
         }
     }
 
-    private static async Task<long> SaveAsync(KvorumClient cluster, Stream target, CancellationToken stop)
+    private static async Task<long> SaveAsync(Source source, Stream target, CancellationToken stop)
     {
         using var output = new BackupOutput(target);
         var progress = new BackupProgress();
         long revision;
         using (progress.Show("saving"))
         {
-            revision = await cluster.SaveSnapshotAsync(output, progress, stop).ConfigureAwait(false);
+            revision = await source.Cluster.DownloadSnapshotAsync(output, source.IsLocal, progress, stop)
+                .ConfigureAwait(false);
         }
 
         if (progress.OmitsHistory)
@@ -272,4 +278,6 @@ internal static class SnapshotCommand
     });
 
     private static string Id(EtcdSnapshotMember member) => member.Id.ToString("x16", CultureInfo.InvariantCulture);
+
+    private sealed record Source(KvorumClient Cluster, bool IsLocal);
 }

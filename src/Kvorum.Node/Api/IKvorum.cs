@@ -135,9 +135,14 @@ public interface IKvorum
     Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel);
 
     /// <summary>
-    /// Captures this node's applied state for a backup; needs no quorum. Dispose the capture promptly, because the
-    /// engine cannot free memory while it exists.
+    /// Captures this node's applied state for a backup. Dispose the capture promptly, because the engine cannot free
+    /// memory while it exists.
     /// </summary>
+    /// <remarks>
+    /// An embedded node first asks a quorum, so that the capture holds every write acknowledged before the call. A bare
+    /// <see cref="KvorumNode"/> does not; make a linearizable read first.
+    /// </remarks>
+    /// <exception cref="ReadTimeoutException">No quorum confirmed the state in time.</exception>
     /// <exception cref="NoLeaderException">
     /// The log is being repaired, <see cref="IsAuthKnown"/> is false, or <see cref="IsOutdated"/> is true.
     /// </exception>

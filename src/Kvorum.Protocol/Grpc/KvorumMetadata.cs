@@ -63,6 +63,12 @@ public static class KvorumMetadata
     public const string Migrated = "kvorum-migrated";
 
     /// <summary>
+    /// A header of the Snapshot request. With the value "true", the node sends its own state without asking a quorum,
+    /// so the file may lack acknowledged writes.
+    /// </summary>
+    public const string LocalSnapshot = "kvorum-local-snapshot";
+
+    /// <summary>
     /// A header of the Snapshot response. It is "true" if the file has all current keys and leases, but no old
     /// revisions.
     /// </summary>

@@ -159,8 +159,8 @@ internal static class QuorumFindings
         return survivor.IsOutdated
             ? $"{force} {survivor.Name} holds its log up to entry {survivor.LastLogIndex}, but serves no reads or "
                 + "backups before that."
-            : $"{force} Or back up {survivor.Name} ('kvorum snapshot save FILE --endpoints URL') and restore a new "
-                + "cluster from that ('kvorum snapshot restore FILE').";
+            : $"{force} Or back up {survivor.Name} ('kvorum snapshot save FILE --local --endpoints URL') and restore "
+                + "a new cluster from that ('kvorum snapshot restore FILE').";
     }
 
     private static Finding Down(Checkup checkup, NodeCheckup node, int spare, bool isLed)

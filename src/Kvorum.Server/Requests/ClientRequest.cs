@@ -359,9 +359,16 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         return hash;
     }
 
-    public async Task<NodeCapture> CaptureAsync()
+    /// <param name="consistency">Unless it is local, the capture holds every write acknowledged before.</param>
+    public async Task<NodeCapture> CaptureAsync(Consistency consistency)
     {
-        await Caller.CatchUpAfterStartAsync().ConfigureAwait(false);
+        await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
+        if (consistency is not Consistency.Local)
+        {
+            // Leave a quarter of the time, so that a refusal reaches the client before its own deadline.
+            await _gate.ConfirmCurrentAsync(Remaining * 3 / 4, Cancel).ConfigureAwait(false);
+        }
+
         var capture = await Node.CaptureAsync(Cancel).ConfigureAwait(false);
         try
         {

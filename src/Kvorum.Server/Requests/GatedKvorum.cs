@@ -71,7 +71,16 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
     public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel) =>
         ForCaller(Running.HashAsync(query, cancel));
 
-    public Task<NodeCapture> CaptureAsync(CancellationToken cancel) => ForCaller(Running.CaptureAsync(cancel));
+    public Task<NodeCapture> CaptureAsync(CancellationToken cancel)
+    {
+        return ForCaller(CaptureCurrentAsync());
+
+        async Task<NodeCapture> CaptureCurrentAsync()
+        {
+            await gate().ConfirmCurrentAsync(RequestTimeout, cancel).ConfigureAwait(false);
+            return await Running.CaptureAsync(cancel).ConfigureAwait(false);
+        }
+    }
 
     public Watcher Watch(WatchOptions options, Action<Watcher> onReady) =>
         Running.Watch(options, isForApplication ? ApplicationCalls.Isolate(onReady, gate().Logger) : onReady);

@@ -222,6 +222,10 @@ internal sealed class RequestGate
     public Task CatchUpAsync(Consistency consistency, IRequestDeadline deadline) =>
         RunningNode.ReadAsync(AnyKey, consistency, deadline.Remaining, deadline.Cancel);
 
+    /// <summary>Like a linearizable <see cref="CatchUpAsync"/>, but also succeeds under the CORRUPT alarm.</summary>
+    public Task ConfirmCurrentAsync(TimeSpan timeout, CancellationToken cancel) =>
+        RunningNode.AlarmsAsync(timeout, cancel);
+
     /// <summary>Tries for up to a second to catch up with the leader, and returns normally if that fails.</summary>
     public async Task TryCatchUpAsync(IRequestDeadline deadline)
     {

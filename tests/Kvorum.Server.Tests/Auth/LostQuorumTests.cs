@@ -11,8 +11,10 @@ public sealed class LostQuorumTests
 {
     private static readonly string[] StatusLines = ["GET /", "GET /admin/status", "GET /v1/members?consistency=local"];
 
+    private static readonly (string, string?) Local = (KvorumMetadata.LocalSnapshot, "true");
+
     [Fact]
-    public async Task A_login_without_a_quorum_is_valid_for_a_backup_until_it_expires()
+    public async Task A_login_without_a_quorum_is_valid_for_a_local_backup_until_it_expires()
     {
         await using var cluster = await SurvivorAsync();
         var (root, alice) = (await cluster.LogInAsync("root"), await cluster.LogInAsync("alice"));
@@ -26,7 +28,7 @@ public sealed class LostQuorumTests
         Assert.Equal(401, await cluster.StatusAsync(root, "GET /"));
 
         async Task<string> BackUpAsync(string token) =>
-            (await cluster.AskAsync(token, "POST /v3/maintenance/snapshot", new { })).Text;
+            (await cluster.AskAsync(token, "POST /v3/maintenance/snapshot", new { }, 1, Local)).Text;
     }
 
     [Fact]
@@ -53,7 +55,7 @@ public sealed class LostQuorumTests
 
     [Fact]
     [Trait("Campaign", "sample")]
-    public async Task Etcdctl_saves_the_survivors_backup()
+    public async Task Etcdctl_fails_on_the_survivor_and_names_the_rescue()
     {
         EtcdCtl.Require();
         await using var cluster = await SurvivorAsync();
@@ -61,7 +63,7 @@ public sealed class LostQuorumTests
         var (exit, output) = await EtcdCtl.TryRunAsync(
             $"{cluster.Nodes.Url(1, "")}", "", "--user", "root", "--password", PasswordOf("root"),
             "--dial-timeout", "10s", "snapshot", "save", file);
-        Assert.True(exit == 0 && File.Exists(file), output);
+        Assert.True(exit != 0 && !File.Exists(file) && output.Contains("--local", StringComparison.Ordinal), output);
     }
 
     [Fact]
@@ -73,7 +75,7 @@ public sealed class LostQuorumTests
         await LabCluster.WaitAsync("the replay", () => !restarted.Node.IsOutdated);
 
         var token = await cluster.LogInAsync("root");
-        var (_, backup) = await cluster.AskAsync(token, "POST /v3/maintenance/snapshot", new { });
+        var (_, backup) = await cluster.AskAsync(token, "POST /v3/maintenance/snapshot", new { }, 1, Local);
 
         Assert.Contains("\"blob\"", backup, StringComparison.Ordinal);
         Assert.Equal(401, await cluster.StatusAsync(null, "GET /v1/kv/color?consistency=local"));

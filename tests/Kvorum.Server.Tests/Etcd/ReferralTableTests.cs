@@ -56,7 +56,7 @@ public sealed class ReferralTableTests
             "serve | serve | 100 ms | 100 ms | 100 ms | 100 ms"),
         new("another client", Other, "KV/Put KV/Range",
             "serve | serve | serve | serve | 100 ms | 100 ms"),
-        new("the status, a local member list or a backup", Go, "Maintenance/Status Cluster/MemberList",
+        new("the status, a local member list or a local backup", Go, "Maintenance/Status Cluster/MemberList",
             "serve | serve | serve | serve | serve | serve", IsLocal: true),
     ];
 

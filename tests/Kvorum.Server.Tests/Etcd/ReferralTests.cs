@@ -121,7 +121,8 @@ public sealed class ReferralTests
         Assert.Single((await client.RangeAsync(LocalRead, Go)).Kvs);
         await ServesOperatorsAsync(cluster, client);
         using var backup = await client.Grpc.OpenAsync(
-            "/etcdserverpb.Maintenance/Snapshot", V3.SnapshotResponse.Parser, Go);
+            "/etcdserverpb.Maintenance/Snapshot", V3.SnapshotResponse.Parser, Go,
+            (KvorumMetadata.LocalSnapshot, "true"));
         await backup.WriteAsync(new V3.SnapshotRequest());
         backup.EndRequests();
         Assert.NotEmpty((await backup.NextAsync()).Blob);

@@ -24,6 +24,11 @@ internal sealed record AcceptedDifference(string Since, string Row, string Reaso
     public static AcceptedDifference[] All { get; } =
     [
         new(
+            Since: "0.10",
+            "save a backup from a node without a quorum",
+            "The old result was wrong. The backup could lack acknowledged writes.",
+            d => d is { Subject: Subject.Server, Part: Report.Call, Scene.IsHealthy: false, Trial.Call: "Snapshot" }),
+        new(
             Since: "0.8",
             "make Go calls without a deadline beside a detached member",
             "0.6 and 0.7 conflict. The short wait of 0.7 failed these calls while a cluster was starting.",

@@ -22,10 +22,10 @@ internal static class QuorumMistakes
             Array.ForEach(s.All[1..], member => member.Destroy());
         })
         {
-            Finding = "^no-quorum", Advice = "back up n1 .*snapshot save.*snapshot restore",
+            Finding = "^no-quorum", Advice = "back up n1 .*snapshot save FILE --local.*snapshot restore",
             Correct = async s =>
             {
-                await s.SaveAsync();
+                await s.SaveAsync(isLocal: true);
                 s.Workload.AllowLossSince(s.Workload.Position + 1);
                 await s.RestoreAsync(s.All);
             },

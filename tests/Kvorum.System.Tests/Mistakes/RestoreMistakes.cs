@@ -194,7 +194,7 @@ internal static class RestoreMistakes
 
         await s.N1.RestartAsync();
         await s.N1.ListensAsync();
-        await s.SaveAsync();
+        await s.SaveAsync(isLocal: true);
         await s.N1.StopAsync();
         s.Workload.AllowLossSince(s.Workload.Position + 1);
         await s.RestoreAsync(s.All);

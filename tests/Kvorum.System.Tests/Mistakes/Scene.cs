@@ -101,10 +101,10 @@ internal sealed class Scene(Deployment deployment)
     /// <summary>Waits until a node takes a write, also if it is a cluster of its own.</summary>
     public Task WriteOnAsync(Member member) => RunAsync("put", "ready", "yes", $"--endpoints={member.ClientUrl}");
 
-    public async Task<Backup> SaveAsync(string name = "backup.db")
+    public async Task<Backup> SaveAsync(string name = "backup.db", bool isLocal = false)
     {
         var position = Workload.Position;
-        await RunAsync("snapshot", "save", At(name));
+        await RunAsync(["snapshot", "save", At(name), .. isLocal ? ["--local"] : (string[])[]]);
         return Backup = new Backup(At(name), position);
     }
 

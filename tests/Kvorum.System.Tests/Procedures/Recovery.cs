@@ -158,7 +158,7 @@ internal static class Recovery
         var members = await deployment.StartAsync();
         var (position, file) = (await LoseMajorityAsync(deployment), deployment.At("survivor.db"));
         var survivor = deployment.Running.Single();
-        await deployment.KvorumAsync("snapshot", "save", file);
+        await deployment.KvorumAsync("snapshot", "save", file, "--local");
         await InspectAsync();
 
         await survivor.StopAsync();

@@ -9,8 +9,8 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// etcd's Maintenance.Snapshot: streams this node's applied state as an etcd database file. Writes continue meanwhile,
-/// however slowly the client reads.
+/// etcd's Maintenance.Snapshot: streams the store as an etcd database file, with every write that was acknowledged
+/// before the call. Writes continue meanwhile, however slowly the client reads.
 /// </summary>
 internal sealed class SnapshotService(EtcdNode node, ILogger logger)
 {
@@ -105,21 +105,36 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
         }
     }
 
-    /// <summary>
-    /// Captures the node's state for the snapshot. If that fails because there is no leader, it throws etcd's "no
-    /// leader" error with advice for the operator appended.
-    /// </summary>
-    private static async Task<NodeCapture> CaptureAsync(GrpcCall call)
+    /// <summary>Captures the node's state for the snapshot. A refusal says what the operator can do instead.</summary>
+    private async Task<NodeCapture> CaptureAsync(GrpcCall call)
     {
+        var isLocal = call.Metadata(KvorumMetadata.LocalSnapshot) == "true";
         try
         {
-            return await call.CaptureAsync().ConfigureAwait(false);
+            return await call.CaptureAsync(isLocal ? Consistency.Local : Consistency.Linearizable)
+                .ConfigureAwait(false);
         }
-        catch (AuthUnknownException e)
+        catch (KvorumException e)
+            when (e is AuthUnknownException or NoLeaderException or ReadTimeoutException or NodeImpairedException)
         {
-            throw new GrpcException(GrpcStatusCode.Unavailable, $"{EtcdErrors.NoLeaderText}. {e.Message}");
+            // etcd's Go client repeats this call for ever after Unavailable, and etcdctl sets no deadline.
+            var mayRetry = call.IsJson || call.IsKvorumClient;
+            throw new GrpcException(
+                mayRetry ? GrpcStatusCode.Unavailable : GrpcStatusCode.FailedPrecondition, RefusalText(e, isLocal));
         }
     }
+
+    /// <summary>Explains a refusal. It names --local only if the node would serve that.</summary>
+    private string RefusalText(KvorumException failure, bool isLocal) => node.Context.Gate switch
+    {
+        { IsBlank: true } or { IsOutdated: true } or { IsAuthKnown: false } =>
+            $"{EtcdErrors.NoLeaderText}. {new AuthUnknownException().Message}",
+        { IsSuspended: false } when !isLocal =>
+            "kvorum: this node cannot confirm with a quorum that it has every acknowledged write, so no backup was "
+            + "taken. Use another member. If the quorum is lost for good, save this node's own data with 'kvorum "
+            + "snapshot save --local'.",
+        _ => $"kvorum: no backup was taken. {failure.Message}",
+    };
 
     /// <summary>
     /// Sends the file in parts, and then its SHA-256 in a final message, which clients append to the file.
