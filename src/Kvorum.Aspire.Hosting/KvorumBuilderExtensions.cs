@@ -109,6 +109,7 @@ public static class KvorumBuilderExtensions
                 }
             })
             .WithEnvironment("KVORUM_LOG_OUTPUTS", "stdout") // The dashboard marks stderr lines as errors.
+            .WithEnvironment("KVORUM_FIRST_NODE_WAIT", "0") // A wiped member gets --initial-cluster-state existing.
             .WithEnvironment(
                 LocalNodesVariable,
                 Environment.GetEnvironmentVariable(LocalNodesVariable)

@@ -175,6 +175,9 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     /// <param name="condition">Runs on the replica's thread: it must be quick and must not throw.</param>
     public Task WaitForAsync(Func<NodeStatus, bool> condition) => _status.WaitForAsync(condition);
 
+    /// <inheritdoc cref="PeerFitnessTable.DeclinesLeadership"/>
+    internal void DeclineLeadership(bool declines) => _fitness.DeclinesLeadership = declines;
+
     internal PeerHello HelloTo(ulong peer) => _ledger.HelloTo(peer) with { Versions = Versions };
 
     internal string? ValidateHello(in PeerHello hello)

@@ -144,9 +144,6 @@ internal static partial class Log
         + "first start, keep that directory on a persistent disk and set --initial-cluster-state existing.")]
     public static partial void EmbeddedNodeIsEmpty(this ILogger logger, string name, string path);
 
-    [LoggerMessage(2054, LogLevel.Error, "Node '{Name}': {Loss}.")]
-    public static partial void EmbeddedDataLost(this ILogger logger, string name, string loss);
-
     [LoggerMessage(2011, LogLevel.Warning,
         "Too many unknown peers ({Count}); closed a connection from {From}.")]
     public static partial void TooManyGuests(this ILogger logger, int count, string from);

@@ -55,7 +55,7 @@ public sealed class DataDirectoryTests
     }
 
     [Fact]
-    public async Task Backups_with_more_data_degrade_only_a_new_cluster_and_only_until_their_owner_writes_again()
+    public async Task Backups_with_more_data_close_only_a_new_cluster_and_only_until_their_owner_writes_again()
     {
         using var root = new TemporaryDirectory();
         var backups = Directory.CreateDirectory(root.At("backups")).FullName;
@@ -71,6 +71,7 @@ public sealed class DataDirectoryTests
             await HasHealthAsync(temporary, report => report.Status is HealthStatus.Healthy);
             await HasHealthAsync(second, ReportsLoss);
             await HasHealthAsync(third, ReportsLoss);
+            await Assert.ThrowsAnyAsync<KvorumException>(() => KvorumOf(third).PutTextAsync("k", "v", Until.Cancel));
 
             await using var first = await StartAsync(root.Path, "first", backups);
             await BackUpAsync(first, backups);

@@ -48,7 +48,7 @@ public sealed class ReplicaComparisonTests
     }
 
     [Fact]
-    public async Task A_member_with_other_data_is_reported_unasked_under_authentication_and_keeps_serving()
+    public async Task A_member_with_other_data_is_reported_unasked_under_authentication_and_stops_serving()
     {
         using var folder = new TemporaryDirectory();
         await Cluster.RunAsync(1, async source =>
@@ -79,7 +79,7 @@ public sealed class ReplicaComparisonTests
             var metric = $$"""{code="state-differs",severity="{{(node == odd ? "broken" : "weak")}}",member="n3"} 1""";
             await Wait.UntilAsync("the finding", 6 * Wait.Usual, () => node.Log.Contains("state-differs: n3 does"));
             Assert.Contains(metric, (await node.SendAsync(HttpMethod.Get, "/metrics")).Body);
-            Assert.Equal(200, (await node.SendAsync(HttpMethod.Get, "/readyz")).Status);
+            Assert.Equal(node == odd ? 503 : 200, (await node.SendAsync(HttpMethod.Get, "/readyz")).Status);
         }
 
         Task RestoreAsync(ClusterNode node, string file) =>

@@ -92,6 +92,11 @@ public sealed partial class KvorumProcess : IDisposable
         }
 
         start.Environment["AWS_EC2_METADATA_DISABLED"] = "true";
+        if (program == Binary && start.ArgumentList is ["serve", ..])
+        {
+            start.Environment["KVORUM_FIRST_NODE_WAIT"] = "0";
+        }
+
         foreach (var (name, value) in ShortLived.Concat(environment))
         {
             start.Environment[name] = value;

@@ -60,6 +60,9 @@ internal sealed class LocalNode : IDisposable
     /// <summary>How many nodes keep their data in this machine's memory. Those on RocksDB need no share.</summary>
     private int LocalNodes { get; set; }
 
+    /// <summary>Whether no other node has data, so that this one cannot be the wiped first node of a cluster.</summary>
+    private bool IsAlone { get; set; }
+
     public int Pid { get; private set; }
 
     /// <summary>Completes when the process exits.</summary>
@@ -113,6 +116,7 @@ internal sealed class LocalNode : IDisposable
             var members = string.Join(
                 ',', first.Union([node]).Select(member => $"{member.Name}={UrlText(member.PeerUrl)}"));
             node.LocalNodes = inMemory;
+            node.IsAlone = nodes.Length == 1;
             node.Command =
             [
                 .. ProgramPath.ThisProgram(),
@@ -209,6 +213,11 @@ internal sealed class LocalNode : IDisposable
             UseShellExecute = false,
         };
         start.Environment.TryAdd("KVORUM_LOCAL_NODES", $"{Math.Max(1, LocalNodes)}");
+        if (IsAlone)
+        {
+            start.Environment.TryAdd("KVORUM_FIRST_NODE_WAIT", "0");
+        }
+
         editEnvironment?.Invoke(start.Environment);
         var process = Process.Start(start) ?? throw new InvalidOperationException($"'{Command[0]}' did not start.");
         _process?.Dispose();

@@ -110,6 +110,7 @@ internal sealed class LocalCluster : IAsyncDisposable
             ListenClientUrls = [Local(ports[2 * i])],
             AdvertiseClientUrls = [Local(ports[2 * i])],
             ListenPeerUrls = [member.PeerUrl],
+            FirstNodeWait = TimeSpan.Zero,
             InitialCluster = members,
             InitialClusterToken = $"bench-{Environment.ProcessId}",
         })];

@@ -16,6 +16,14 @@ internal sealed class PeerFitnessTable(TimeProvider time, NodeOptions options)
     private readonly SortedDictionary<ulong, PeerEntry> _peers = [];
     private readonly long _start = time.GetTimestamp();
     private readonly long _ageMax = 2 * options.ElectionMicroseconds;
+    private volatile bool _declinesLeadership;
+
+    /// <summary>Whether this node reports itself as unfit, so that no leader chooses it as a successor.</summary>
+    public bool DeclinesLeadership
+    {
+        get => _declinesLeadership;
+        set => _declinesLeadership = value;
+    }
 
     /// <summary>The microseconds since this node started; never 0.</summary>
     public long Now => 1 + (time.GetElapsedTime(_start).Ticks / TimeSpan.TicksPerMicrosecond);

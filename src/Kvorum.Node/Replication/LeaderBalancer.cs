@@ -76,12 +76,14 @@ internal sealed class LeaderBalancer(
 
     private bool IsDiskSlow => !options.HasStableLeadership && log.Syncs.IsSlowerThan(ReplicaLog.SlowLimitOf(options));
 
+    private int Priority => _table.DeclinesLeadership ? 0 : options.LeaderPriority;
+
     private Fitness Own(Func<SampleWindow, long> statistic) =>
-        new(options.LeaderPriority, log.Syncs.Microseconds, statistic(_meter.Stalls), _table.RoundTrips(statistic))
+        new(Priority, log.Syncs.Microseconds, statistic(_meter.Stalls), _table.RoundTrips(statistic))
         {
             IsDiskFull = log.Space.IsFull,
             IsDiskSlow = IsDiskSlow,
-            IsBehind = raft.AppliedIndex < _reportedCommit,
+            IsBehind = raft.AppliedIndex < _reportedCommit || _table.DeclinesLeadership,
         };
 
     private void Report(long now)

@@ -7,7 +7,8 @@ namespace Kvorum.Server.Archive;
 /// Runs the three archiving jobs: copying the Raft log to the archive, taking full backups, and monitoring the archive.
 /// Each job has its own thread, because I/O on a network mount can block forever. Their failures never affect the node.
 /// </summary>
-internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
+/// <param name="isPaused">Whether the node's data must not be archived at the moment.</param>
+internal sealed class Archiver(ArchiveTarget target, JobRunner jobs, Func<bool>? isPaused = null)
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(400);
     private static readonly TimeSpan FullBackupPoll = TimeSpan.FromMilliseconds(100);
@@ -16,6 +17,10 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
 
     /// <summary>How long a stopping node waits for its last entries to be archived.</summary>
     private static readonly TimeSpan FinishMax = TimeSpan.FromSeconds(2);
+
+    public IArchiveStore Store => target.Store;
+
+    private bool IsPaused => isPaused?.Invoke() == true;
 
     public static Archiver? Of(ServerContext context, Func<KvorumNode> node, ILogger logger)
     {
@@ -30,7 +35,7 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
             : new DirectoryStore(settings.Location);
         return new Archiver(
             new ArchiveTarget(options, settings, store, node, context.Time, logger) { Members = context.Members },
-            context.Jobs);
+            context.Jobs, () => context.Gate is { IsSuspended: true } or { Withdrawal: not Withdrawal.None });
     }
 
     public ArchiveStatus Status()
@@ -50,13 +55,19 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
             StartAsync(Job.ArchiveLog, () =>
             {
                 Repeat(() => shipper.Step(cancel), isFullBackup: false, stop);
-                shipper.Stop(cancel);
+                if (!IsPaused)
+                {
+                    shipper.Stop(cancel);
+                }
             }),
             StartAsync(Job.ArchiveCheck, () =>
             {
                 for (var watch = new ArchiveMonitor(target); !stop.WaitHandle.WaitOne(Tick);)
                 {
-                    watch.Step(stop);
+                    if (!IsPaused)
+                    {
+                        watch.Step(stop);
+                    }
                 }
             }),
             StartAsync(Job.ArchiveFullBackup, () => Repeat(StepBackups, isFullBackup: true, stop)));
@@ -88,7 +99,7 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
             TimeSpan wait;
             try
             {
-                wait = step();
+                wait = IsPaused ? Tick : step();
                 backoff = Tick;
                 target.Progress.OnAttempt(isFullBackup, null);
             }

@@ -38,6 +38,12 @@ internal static class Lineage
 
     public static void RecordMembers(ArchiveTarget target, Timeline timeline, CancellationToken cancel)
     {
+        if (ServerIdentity.SettingsMarker(target.Options, timeline.ClusterId) is { } settings
+            && !timeline.Store.Exists($"{timeline.Name}/{settings}", cancel))
+        {
+            timeline.Mark(settings, cancel);
+        }
+
         var recorded = MembersOf(timeline, cancel);
         var members = target.MemberMarkers;
         foreach (var added in members.Except(recorded))

@@ -57,6 +57,11 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
         }
 
         Owners.Save(backup.Name, Incarnations);
+        if (ServerIdentity.SettingsMarker(context.Options, context.Status.ClusterId) is { } marker)
+        {
+            Owners.Mark(marker);
+        }
+
         using var file = new AtomicFile(Path.Combine(settings.Directory, backup.Name), disk);
         var nextCheck = 0L;
         snapshot.WriteTo(file.Content, () =>

@@ -49,6 +49,10 @@ internal sealed partial class BackupOwners(string directory, string prefix)
     public void Save(string backup, IEnumerable<string> incarnations) =>
         DirectoryNote.Save(_folder, RecordOf(backup), Encoding.ASCII.GetBytes($"{string.Join(' ', incarnations)}\n"));
 
+    public bool HasMarker(string marker) => File.Exists(Path.Combine(_folder, marker));
+
+    public void Mark(string marker) => DirectoryNote.Save(_folder, marker, []);
+
     /// <summary>
     /// Returns the file names of all backups whose owner is recorded, including backups that no longer exist.
     /// </summary>

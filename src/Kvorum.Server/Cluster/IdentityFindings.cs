@@ -34,10 +34,10 @@ internal sealed class IdentityFindings(ServerOptions options, MemberMetadata met
     /// Builds the finding for a node that serves no requests, because it runs as a single-node cluster although another
     /// cluster lists it as a member (<see cref="IdentityVerdict.Pause"/>).
     /// </summary>
-    public Finding Paused(Respondent member) => new(
+    public Finding Paused(string member, Uri url) => new(
         Severity.Broken, Finding.MustJoin,
-        $"{metadata.Name} serves nothing: it runs as a cluster of one, but the cluster of {member.Name} at "
-        + $"{member.Contact.Url} lists it as a member. Its disk was probably wiped or rolled back.",
+        $"{metadata.Name} serves nothing: it runs as a cluster of one, but the cluster of {member} at "
+        + $"{url} lists it as a member. Its disk was probably wiped or rolled back.",
         $"Stop {metadata.Name}, move its data directory away, and start it with --join URL in place of "
         + "--initial-cluster. That directory keeps any writes that it took alone. If it is meant to be a new cluster, "
         + $"stop the other members{(options.IsEmbedded ? "" : ", or add --ignore-running-cluster")}.")

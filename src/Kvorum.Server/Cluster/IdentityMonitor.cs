@@ -24,6 +24,8 @@ internal sealed class IdentityMonitor(
     /// </summary>
     private const int RoundsMin = 3;
 
+    private const int DefaultPeerPort = 2380;
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
     private readonly Uri _address = MemberUrl.OwnPeerUrl(context.Options);
@@ -35,6 +37,7 @@ internal sealed class IdentityMonitor(
     /// of that cluster; otherwise empty.
     /// </summary>
     private Contact[] _pausedFor = [];
+    private bool _isPaused;
 
     /// <summary>The problems found by the latest round of identity probes to other nodes. Thread-safe.</summary>
     public IReadOnlyList<Finding> Findings => _findings;
@@ -75,12 +78,30 @@ internal sealed class IdentityMonitor(
         jobs.Start(Job.IdentityWatch, RunAsync);
     }
 
+    /// <summary>
+    /// How long a node that may be a wiped first node waits for its members' calls. Nobody can expect it at a random
+    /// port, and a node at the default URL is for development.
+    /// </summary>
+    public static TimeSpan CallWaitOf(ServerOptions options) =>
+        options.ListenPeerUrls.All(url => url.Port == 0)
+        || (MemberUrl.OwnPeerUrl(options) is { Port: DefaultPeerPort } own && OptionCheck.IsLoopback(own))
+            ? TimeSpan.Zero
+            : options.FirstNodeWait;
+
+    /// <summary>
+    /// Gives the members of a cluster that lists this node the time to dial it. Call this once the peer port listens,
+    /// and before the client ports do. It waits in real time, as the peers do.
+    /// </summary>
+    public Task WaitForCallsAsync(CancellationToken cancel) =>
+        Own().MayPause ? Task.Delay(CallWaitOf(context.Options), cancel) : Task.CompletedTask;
+
     private async Task RunAsync(CancellationToken stop)
     {
         Dictionary<string, int> rounds = [];
         while (true)
         {
             var (refusals, isSuspended, news) = exchange.TakeRefusals();
+            SetPaused(_isPaused || CallerOfEmptyStore() is not null); // Before the probes, which can take seconds.
             var contacts = IdentityRule.ContactsOf(Own(), context.Options, metadata, [.. _pausedFor, .. refusals]);
             var all = await IdentityProbe.AskAsync(Own(), contacts, tls, stop).ConfigureAwait(false);
             stop.ThrowIfCancellationRequested();
@@ -96,11 +117,14 @@ internal sealed class IdentityMonitor(
             rounds = found.DistinctBy(finding => finding.Key)
                 .ToDictionary(finding => finding.Key, finding => rounds.GetValueOrDefault(finding.Key) + 1);
             var larger = verdicts[IdentityVerdict.Pause].FirstOrDefault();
+            var caller = CallerOfEmptyStore();
             PauseFor(larger);
+            SetPaused(_pausedFor.Length > 0 || caller is not null);
             context.Gate.SetRival(all.Any(other => IdentityRule.IsRival(own, other)));
             _findings = (larger, verdicts[IdentityVerdict.WaitForMembers].FirstOrDefault()) switch
             {
-                ({ } member, _) => [_texts.Paused(member)],
+                ({ } member, _) => [_texts.Paused(member.Name, member.Contact.Url)],
+                _ when caller is not null => [_texts.Paused(caller.Name, caller.Url)],
                 (_, { } running) => [_texts.RestoreWaits(running)],
                 _ => [.. found.Where(finding => rounds[finding.Key] >= RoundsMin)],
             };
@@ -138,22 +162,32 @@ internal sealed class IdentityMonitor(
     }
 
     /// <summary>
-    /// Suspends client requests while this node runs as a single-node cluster although a larger cluster lists it as a
-    /// member. Resumes them once no member of that cluster responds.
+    /// A node that has never taken a write pauses for any member that calls it, even one without a leader, as in a
+    /// cluster of two. A node with data pauses only for a working cluster, so that a forgotten machine cannot stop it.
     /// </summary>
-    /// <param name="larger">A member of the larger cluster that lists this node; null if none has responded.</param>
+    private Contact? CallerOfEmptyStore() =>
+        exchange.CallingMember is { } caller && Own().MayPause && context.Gate.IsUnwritten ? caller : null;
+
+    /// <summary>Remembers the members of a larger cluster that lists this node, until none of them responds.</summary>
+    /// <param name="larger">A member of that cluster; null if none has responded.</param>
     private void PauseFor(Respondent? larger)
     {
-        var isPaused = _pausedFor.Length > 0;
-        if (larger is null && isPaused)
+        if (larger is null)
         {
             _pausedFor = [];
-            context.Gate.Suspend(false);
         }
-        else if (larger is { Members: { } members } && !isPaused)
+        else if (larger is { Members: { } members } && _pausedFor.Length == 0)
         {
             _pausedFor = [.. Contact.Of(ContactReason.Caller, members), larger.Contact];
-            context.Gate.Suspend(true);
+        }
+    }
+
+    private void SetPaused(bool isPaused)
+    {
+        if (isPaused != _isPaused)
+        {
+            _isPaused = isPaused;
+            context.Gate.Suspend(isPaused);
         }
     }
 

@@ -29,6 +29,7 @@ internal sealed record Finding(Severity Severity, string Code, string What, stri
     public const string LargeWritesFailing = "large-writes-failing";
     public const string VoterUnavailable = "voter-unavailable";
     public const string MustJoin = "must-join";
+    public const string DataLost = "data-lost";
     public const string ForeignDirectory = "foreign-directory";
 
     /// <summary>The names of the affected nodes; empty if the finding concerns the cluster as a whole.</summary>

@@ -52,6 +52,10 @@ internal sealed record NodeReport
     public int Pid { get; set; }
     public string Version { get; set; } = "";
 
+    /// <inheritdoc cref="ServerVersion.Build"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Build { get; set; }
+
     /// <summary>
     /// The node's id as 16 hexadecimal digits. <see cref="ClusterId"/> and <see cref="StateHash"/> have the same
     /// format.

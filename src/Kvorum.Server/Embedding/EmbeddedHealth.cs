@@ -9,8 +9,6 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
 {
-    private static readonly TimeSpan LossWaitMax = TimeSpan.FromSeconds(1);
-
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken = default)
     {
@@ -29,17 +27,6 @@ internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
         var checks = await ApplicationCalls.Isolate(readiness.ReadyAsync(cancellationToken)).ConfigureAwait(false);
         string[] failures = [.. checks.Select(check => check.Failure).OfType<string>().Distinct()];
         failures = failures.Length > 0 ? failures : [.. server.SelfCheck.Report().Failures];
-        if (failures.Length == 0)
-        {
-            // Wait briefly for node.Loss, which checks whether the backups hold data that the cluster has lost. That
-            // check finishes just after the cluster first has a quorum, unless the backup disk hangs.
-            await ((Task)node.Loss.WaitAsync(LossWaitMax, cancellationToken))
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            failures = !node.Loss.IsCompleted ? ["the backups have not been compared with the data yet"]
-                : await node.Loss.ConfigureAwait(false) is { } loss && !loss.TryDismiss() ? [loss.ToString()]
-                : [];
-        }
-
         return failures.Length == 0
             ? HealthCheckResult.Healthy()
             : HealthCheckResult.Degraded(string.Join("; ", failures));

@@ -77,13 +77,6 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     /// <summary>Null until the node has started.</summary>
     public KvorumServer? Server => _server;
 
-    /// <summary>
-    /// A task that checks whether the cluster has lost data that exists in its backups. Its result is null if nothing
-    /// was lost. The property is set before <see cref="Server"/> is. The task may not complete until the cluster first
-    /// has a quorum.
-    /// </summary>
-    public Task<LostData?> Loss { get; private set; } = Task.FromResult<LostData?>(null);
-
     /// <summary>Opens the node; a leader may not be known yet, because the other members may start later.</summary>
     /// <exception cref="OptionsValidationException">An option, or a file it names, is wrong.</exception>
     /// <exception cref="IOException">
@@ -123,8 +116,10 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         {
             try
             {
-                await Kvorum.ReadAsync(anyKey, Consistency.Linearizable, server.Context.Gate.Timeout, cancel)
-                    .ConfigureAwait(false);
+                // A withdrawn node passes, so that the application starts and its health check shows the cause.
+                var gate = server.Context.Gate;
+                var read = gate.InspectedNode.ReadAsync(anyKey, Consistency.Linearizable, gate.Timeout, cancel);
+                await ApplicationCalls.Isolate(read).ConfigureAwait(false);
                 return;
             }
             catch (KvorumException error) when (error is not NodeStoppedException)
@@ -150,7 +145,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
 
     private async Task<KvorumServer> OpenAsync()
     {
-        var settings = ChooseSettings();
+        var settings = ChooseSettings() with { IsTemporary = _temporary is not null };
         var isEmpty = !DataPathCheck.HoldsNode(settings.DataPath);
         KvorumServer server;
         try
@@ -175,12 +170,6 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         if (isEmpty && settings is { InitialCluster.Count: > 1, IsExistingCluster: false })
         {
             _logger.EmbeddedNodeIsEmpty(settings.Name, settings.DataPath);
-        }
-
-        if (_temporary is null && settings is { BackupPath: { } backups, IsExistingCluster: false }
-            && LostData.IsSuspected(settings.DataPath, isEmpty))
-        {
-            Loss = Task.Run(() => FindLossAsync(server, backups));
         }
 
         _server = server;
@@ -216,33 +205,6 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     /// Exceptions are ignored, so that they cannot fail the build.
     /// </summary>
     private void DisposeAtExit(object? sender, EventArgs e) => Task.WaitAny([DisposeAsync().AsTask()], ExitWaitMax);
-
-    private async Task<LostData?> FindLossAsync(KvorumServer server, string backupPath)
-    {
-        var dataPath = server.Context.Options.DataPath;
-        if (LostData.FindCandidate(backupPath, server.Context.Status.ClusterId, dataPath) is not { } backup)
-        {
-            LostData.EndSuspicion(dataPath, backupPath);
-            return null;
-        }
-
-        try
-        {
-            await WaitForQuorumAsync(_abandon.Token).ConfigureAwait(false);
-            if (Kvorum.Revision >= backup.Revision)
-            {
-                LostData.EndSuspicion(dataPath, backupPath);
-                return null;
-            }
-        }
-        catch (Exception error) when (error is OperationCanceledException or NodeStoppedException)
-        {
-            return null;
-        }
-
-        _logger.EmbeddedDataLost(server.Context.Options.Name, backup.ToString());
-        return backup;
-    }
 
     /// <summary>
     /// Opens an in-process connection, and starts the node first if the host has not yet done so. A client may be

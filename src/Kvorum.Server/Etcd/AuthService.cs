@@ -140,6 +140,7 @@ internal sealed class AuthService(EtcdNode node)
     /// </summary>
     private static async Task<AuthState> ReadAsync(GrpcCall call, Func<AuthUser, bool> isOwn)
     {
+        call.RefuseIfWithdrawn();
         await call.Caller.CatchUpAuthAsync().ConfigureAwait(false);
         var state = call.Caller.Auth;
         await call.Caller.RequireAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);

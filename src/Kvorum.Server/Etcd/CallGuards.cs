@@ -88,7 +88,7 @@ internal sealed class CallGuards(ServerContext context)
         {
             Exception cause = status.IsRefusing
                 ? new NodeImpairedException(status.Impairment)
-                : new ReferredException(detachment);
+                : ReferredException.Of(context.Gate);
             guard.Call.End(guard.NeedsLeader
                 ? EtcdErrors.NoLeader()
                 : new GrpcException(GrpcStatusCode.Unavailable, $"kvorum: {cause.Message}"));
@@ -107,6 +107,7 @@ internal sealed class CallGuards(ServerContext context)
     private bool IsReferred(Guard guard, Detachment detachment) => detachment switch
     {
         Detachment.None => false,
+        Detachment.Withdrawn => true,
         Detachment.NoLeaderSinceStart => _ticks - guard.StartTick >= LeaderlessTimeoutsMax
             && !context.Status.HasHadLeader
             && guard.Call is { Referral.Method.IsWatch: true, IsGoClient: true, RequiresLeader: false },

@@ -134,7 +134,7 @@ internal static class EtcdErrors
         OutcomeUnknownException => (GrpcStatusCode.Unavailable, "etcdserver: request timed out"),
         OutOfMemoryException => (GrpcStatusCode.Unavailable, "kvorum: out of memory; the outcome is unknown"),
         ReadTimeoutException => (GrpcStatusCode.Unavailable, "etcdserver: request timed out"),
-        NodeImpairedException => (GrpcStatusCode.Unavailable, $"kvorum: {failure.Message}"),
+        NodeImpairedException or WithdrawnException => (GrpcStatusCode.Unavailable, $"kvorum: {failure.Message}"),
         NodeStoppedException => (GrpcStatusCode.Unavailable, "etcdserver: server stopped"),
         ArgumentException argument => (
             GrpcStatusCode.InvalidArgument,

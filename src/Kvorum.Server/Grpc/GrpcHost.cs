@@ -130,6 +130,10 @@ internal sealed class GrpcHost
             method.IsLongRunning ? inProcess?.Closing ?? _context.Lifetime.NodeStreamsEnd : null, _context, method.Use)
         {
             Referral = inProcess is null ? (_referral, method) : null,
+
+            // Until --root-password-file has enabled authentication, nobody can read the status.
+            IgnoresWithdrawal = inProcess is not null && method.Service is "etcdserverpb.Auth"
+                && _context.Options.Auth.RootPassword is not null,
         };
     }
 
@@ -172,7 +176,8 @@ internal sealed class GrpcHost
         // login, and retries a write only if the error message is exactly RetryWriteText. Send the real cause in a
         // header instead.
         var isForOthers = failure is NodeImpairedException || (call is { IsGoClient: true }
-            && failure is ReferredException or NodeStoppedException or OverloadedException { Cause: not null });
+            && failure is ReferredException or WithdrawnException or NodeStoppedException
+                or OverloadedException { Cause: not null });
         if (isForOthers && !hadEffect && !response.HasStarted && method is { IsStreaming: false, Name: not "Range" })
         {
             response.Headers[KvorumMetadata.Reason] = detail;

@@ -17,10 +17,12 @@ internal sealed class Referral(ServerContext context)
 
     private RequestGate Gate => context.Gate;
 
-    /// <summary>Completes when the call may go on. A warm node that is not paused serves every call.</summary>
+    /// <summary>Completes when the call may go on. A warm node serves every call unless it refuses data.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
     public Task CheckAsync(Moment moment, GrpcMethod method, GrpcCall call) =>
-        Gate is { Status.IsWarm: true, IsSuspended: false } ? Task.CompletedTask : FollowAsync(moment, method, call);
+        Gate is { Status.IsWarm: true, IsSuspended: false, Withdrawal: Withdrawal.None }
+            ? Task.CompletedTask
+            : FollowAsync(moment, method, call);
 
     /// <summary>
     /// Asks the client for a new connection, if this node cannot serve and that is due. A client that has dialled this
@@ -62,7 +64,7 @@ internal sealed class Referral(ServerContext context)
             var left = decision.Wait - context.Time.GetElapsedTime(start);
             if (left < TimeSpan.FromMilliseconds(1))
             {
-                throw new ReferredException(Gate.Detachment);
+                throw ReferredException.Of(Gate);
             }
 
             await PauseAsync(left, call.Cancel).ConfigureAwait(false);

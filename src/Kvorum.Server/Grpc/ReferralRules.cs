@@ -23,6 +23,8 @@ internal static class ReferralRules
         {
             Moment.Arrival => OnArrival(node, call, options),
             Moment.Authorization when call.Method.IsForOperators => ReferralDecision.Serve,
+            Moment.Authorization when node.Detachment is Detachment.Withdrawn && call.Method.Name is "Authenticate" =>
+                ReferralDecision.Serve,
             Moment.Authorization when !node.HasLeader => OnEntry(node, call, options),
             Moment.Authorization or Moment.Request when node.CannotServe =>
                 Retries(node, call) ? Refer(node, call, options) : new(Verdict.CloseAndServe),
@@ -87,7 +89,7 @@ internal static class ReferralRules
     /// <summary>Chooses how long a call waits on a detached node before it is refused.</summary>
     private static ReferralDecision Refer(NodeFacts node, CallFacts call, ServerOptions options)
     {
-        if (node.Detachment is Detachment.Paused)
+        if (node.Detachment is Detachment.Paused or Detachment.Withdrawn)
         {
             return new(Verdict.WaitWhileDetached, ShortWait);
         }

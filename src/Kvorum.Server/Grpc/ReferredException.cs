@@ -9,6 +9,11 @@ internal sealed class ReferredException(Detachment detachment)
 {
     public override bool IsSafeToRetry => true;
 
+    /// <summary>The refusal for the node's current state. A withdrawn node has its own, which gives advice.</summary>
+    public static KvorumException Of(RequestGate gate) => gate is { IsSuspended: false, DataRefusal: { } refusal }
+        ? refusal
+        : new ReferredException(gate.Detachment);
+
     private static string CauseOf(Detachment detachment) => detachment switch
     {
         Detachment.Paused => "is paused, because its data may not be its cluster's",

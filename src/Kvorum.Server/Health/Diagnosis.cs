@@ -109,6 +109,6 @@ internal static class Diagnosis
             && cause.Code is "archive-failed" or "archive-lag" or "archive-partial")
         || (cause.Code is "node-down" or "not-reached" or "node-stopped" or "no-link" or "no-leader-heard"
             or "disk-full" or "disk-hung" or "far-behind" or "apply-stalled" or "replica-stalled"
-                or Finding.MustJoin or Finding.ForeignDirectory
+                or Finding.MustJoin or Finding.DataLost or "state-differs" or Finding.ForeignDirectory
             && cause.Nodes.Intersect(symptom.Nodes).Any());
 }

@@ -1,6 +1,6 @@
 namespace Kvorum.Server;
 
-/// <summary>Fetches the other members' status once a minute, and compares the state hashes. It only reports.</summary>
+/// <summary>Fetches the other members' status once a minute, and compares the state hashes.</summary>
 internal sealed class ReplicaComparison(ServerContext context, StatusSources sources)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
@@ -14,11 +14,15 @@ internal sealed class ReplicaComparison(ServerContext context, StatusSources sou
     /// <summary>The notes on settings that differed in the latest comparison. Thread-safe.</summary>
     public IReadOnlyList<Note> Differences => _notes;
 
+    public Divergence Divergence { get; } = new(context);
+
     public async Task RunAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(Interval, context.Time);
-        while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
+        while (true)
         {
+            // A withdrawn node compares often, so that it never leads for long and returns soon after a repair.
+            var pause = context.Gate.Withdrawal is Withdrawal.Diverged ? context.Options.ElectionTimeout : Interval;
+            await Task.Delay(pause, context.Time, stop).ConfigureAwait(false);
             await CompareAsync(stop).ConfigureAwait(false);
         }
     }
@@ -29,9 +33,12 @@ internal sealed class ReplicaComparison(ServerContext context, StatusSources sou
         var status = context.Status;
         var peers = status.Members.Where(member => member.IsConnected && member.Node != status.Node);
         var own = StatusRoutes.OwnReport(context, sources, SelfReport.Empty);
-        var others = await Task.WhenAll(peers.Select(peer => AskAsync(peer.Node, stop))).ConfigureAwait(false);
-        _findings = [.. ReplicaFindings.Of(own, others.OfType<NodeReport>())];
-        _notes = [.. Notes.OfLimits([own, .. others.OfType<NodeReport>()])];
+        var responses = await Task.WhenAll(peers.Select(peer => AskAsync(peer.Node, stop))).ConfigureAwait(false);
+        NodeReport[] others = [.. responses.OfType<NodeReport>()];
+        await Divergence.JudgeAsync(own, others, stop).ConfigureAwait(false);
+        Finding[] withdrawn = Divergence.Index is { } index ? [ReplicaFindings.Withdrawn(own.Name, index)] : [];
+        _findings = [.. withdrawn.Concat(ReplicaFindings.Of(own, others)).DistinctBy(finding => finding.Key)];
+        _notes = [.. Notes.OfLimits([own, .. others])];
     }
 
     /// <returns>Null unless that member responds with its status.</returns>

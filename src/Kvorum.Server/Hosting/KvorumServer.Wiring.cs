@@ -64,7 +64,8 @@ public sealed partial class KvorumServer
         {
             var audit = AuditLog.Open(options.Auth, jobs, logger, time);
             var metadata = await start.RunAsync(state, cancel).ConfigureAwait(false);
-            var server = await StartAsync(options, metadata, held, audit, tls, jobs, loggers, time, cancel)
+            var mayLackData = LostData.IsSuspected(options, metadata, isNew: !state.HasIdentity);
+            var server = await StartAsync(options, metadata, mayLackData, held, audit, tls, jobs, loggers, time, cancel)
                 .ConfigureAwait(false);
             server._walLock = start.WalLock;
             return server;
@@ -78,8 +79,8 @@ public sealed partial class KvorumServer
     }
 
     private static async Task<KvorumServer> StartAsync(
-        ServerOptions options, MemberMetadata metadata, StartLock held, AuditLog? audit, ServerTls tls, JobRunner jobs,
-        ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
+        ServerOptions options, MemberMetadata metadata, bool mayLackData, StartLock held, AuditLog? audit,
+        ServerTls tls, JobRunner jobs, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
         var logger = loggers.CreateLogger<KvorumServer>();
         var recording = new Recording(options.Name, time);
@@ -108,7 +109,8 @@ public sealed partial class KvorumServer
         jobs.Start(Job.RemovalWatch, stop => watch.FollowAsync(exchange.Removal.Task, context.Gate, stop));
         var identity = new IdentityMonitor(context, metadata, exchange, tls.Peers, watch.End);
         identity.Start(jobs);
-        var sources = NewSources(options, host, tls, mirror, backups, archiver, identity);
+        var loss = mayLackData ? new LostData(context, archiver?.Store) : null;
+        var sources = NewSources(options, host, tls, mirror, backups, archiver, identity, loss);
         var selfCheck = new SelfCheck(context, sources, [tls.Clients, tls.Peers], logger);
         var clients = options.ListenClientUrls.Count == 0
             ? null
@@ -120,7 +122,10 @@ public sealed partial class KvorumServer
             NodeStart.Complete(options, metadata, host.Node.Status.Members.Count, logger);
             host.MemberRoutes = new PeerPortRoutes(context, server.Routes, loggers).HandleAsync;
             host.AdmitsPeer = context.Connections.AdmitsPeer;
+            selfCheck.Replicas.Divergence.Recall();
             await host.ListenAsync(cancel).ConfigureAwait(false);
+            await Task.WhenAll(identity.WaitForCallsAsync(cancel), loss?.StartAsync(cancel) ?? Task.CompletedTask)
+                .ConfigureAwait(false);
             if (clients is not null)
             {
                 clients.Run(server.BuildRoutes(clients.Services));
@@ -156,7 +161,7 @@ public sealed partial class KvorumServer
 
     private static StatusSources NewSources(
         ServerOptions options, NodeHost host, ServerTls tls, RedisMirror? mirror, BackupSchedule? backups,
-        Archiver? archiver, IdentityMonitor identity) =>
+        Archiver? archiver, IdentityMonitor identity, LostData? loss) =>
         new(() => DataDisk.FreeBytes(options.DataPath))
         {
             SharesCaWithPeers = tls.SharesCa,
@@ -167,7 +172,7 @@ public sealed partial class KvorumServer
             Mirror = mirror?.Publisher,
             Backup = () => backups?.Status(),
             Archive = () => archiver?.Status(),
-            Splits = () => identity.Findings,
+            Splits = () => [.. identity.Findings, .. loss?.Findings ?? []],
             Marks = () => host.Node.Marks,
         };
 

@@ -33,9 +33,7 @@ internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, I
     {
         try
         {
-            // Do a linearizable read, so that this node's membership is up to date. List the alarms rather than read a
-            // key, because key reads fail while the CORRUPT alarm is active.
-            await context.Gate.ForServer().AlarmsAsync(context.Gate.Timeout, http.RequestAborted).ConfigureAwait(false);
+            await context.Gate.ConfirmCurrentAsync(context.Gate.Timeout, http.RequestAborted).ConfigureAwait(false);
         }
         catch (KvorumException e)
         {

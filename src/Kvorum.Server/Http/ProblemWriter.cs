@@ -31,7 +31,7 @@ internal static class ProblemWriter
         OutcomeUnknownException => Problem.OutcomeUnknown,
         ProposalDroppedException => Problem.ProposalDropped,
         ReadTimeoutException => Problem.ReadTimeout,
-        NodeImpairedException => Problem.NodeImpaired,
+        NodeImpairedException or WithdrawnException => Problem.NodeImpaired,
         NodeStoppedException => Problem.NodeStopped,
         MemberChangeRefusedException => Problem.ChangeRefused,
         ClusterVersionException => Problem.ClusterVersion,

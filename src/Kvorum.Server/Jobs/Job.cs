@@ -21,6 +21,7 @@ internal enum Job
     LabExpiry,
     LabSync,
     LabUpkeep,
+    LostData,
     MemberSecret,
     MembershipWatch,
     MemoryBudget,

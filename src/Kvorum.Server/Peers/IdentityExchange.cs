@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Kvorum.Node;
 
 namespace Kvorum.Server;
@@ -9,7 +10,7 @@ namespace Kvorum.Server;
 /// <remarks>
 /// A node trusts such information only on connections that it opened itself, because the responder has then passed the
 /// same certificate check as a member. An incoming connection can at most cause this node to connect back to the
-/// caller.
+/// caller, or pause a single node that has never taken a write.
 /// </remarks>
 internal sealed class IdentityExchange(ServerOptions options, MemberMetadata note)
 {
@@ -25,6 +26,9 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     /// </summary>
     public const string DuplicateMarker = "\nat ";
 
+    /// <summary>A member that has not dialled for this long is considered gone.</summary>
+    private static readonly TimeSpan CallSilenceMax = PeerLimits.HandshakeTimeout + PeerLimits.BackOffMax;
+
     private readonly Lock _lock = new();
     private readonly ulong _process = Math.Max(1, (ulong)Random.Shared.NextInt64());
     private readonly SplitRecord _splits = new(options.DataPath);
@@ -38,6 +42,7 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     private volatile bool _isSuspended;
     private volatile bool _hasWorked;
     private ulong _foreignCluster;
+    private (Contact Caller, long At)? _memberCall;
 
     /// <summary>
     /// Completes with a peer's name if that peer rejects this node as a removed member before this process has seen a
@@ -56,6 +61,21 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     public ProcessLine Line => new(_process, Observe(Status()), _splits.Clusters);
 
     public Uri PeerUrl { get; } = MemberUrl.OwnPeerUrl(options);
+
+    /// <summary>
+    /// A node that keeps dialling this single node as a member of its own cluster; null if there is none. The cluster
+    /// ids differ if the caller's cluster was restored or forced.
+    /// </summary>
+    public Contact? CallingMember
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _memberCall is var (caller, at) && Stopwatch.GetElapsedTime(at) < CallSilenceMax ? caller : null;
+            }
+        }
+    }
 
     /// <summary>Returns the first line of a refusal's reason, without the machine-readable lines that follow.</summary>
     public static string TextOf(string reason) => reason.Split('\n')[0];
@@ -106,8 +126,22 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     public void OnCallerRefused(in ReceivedHello caller, PeerVerdict verdict)
     {
         var node = caller.Hello.Node;
-        if (Contact.ReasonFor(verdict) is null || Status() is not { Members: [var only] } status
-            || only.Node != note.Node || status.RemovedMembers.Contains(node))
+        if (Status() is not { Members: [var only] } status || only.Node != note.Node
+            || status.RemovedMembers.Contains(node))
+        {
+            return;
+        }
+
+        var name = node.ToString("x16", null);
+        var isSameCluster = Contact.ReasonFor(verdict) is not null;
+        var knewThisNode = verdict is PeerVerdict.OtherCluster && caller.Hello.To == note.Node
+            && caller.Hello.RememberedIncarnation != 0;
+        if (caller.Directory.PeerUrl is { } from && (isSameCluster || knewThisNode))
+        {
+            OnMemberCall(new Contact(ContactReason.Caller, name, node, from));
+        }
+
+        if (!isSameCluster)
         {
             return;
         }
@@ -117,7 +151,6 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
         // A node with peer TLS does not probe a plaintext URL, because it could not trust the response.
         if (caller.Directory.PeerUrl is { } url && (url.Scheme, PeerUrl.Scheme) is not ("http", "https"))
         {
-            var name = node.ToString("x16", null);
             Add(new ServerMember(name, node, url), new Contact(ContactReason.Caller, name, node, url));
         }
     }
@@ -211,6 +244,19 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
 
     /// <inheritdoc cref="SplitRecord.Add"/>
     public void RecordSplit(ulong cluster) => _splits.Add(cluster);
+
+    private void OnMemberCall(Contact caller)
+    {
+        lock (_lock)
+        {
+            var isNews = CallingMember is null;
+            _memberCall = (caller, Stopwatch.GetTimestamp());
+            if (isNews)
+            {
+                _news.TrySetResult();
+            }
+        }
+    }
 
     private void Add(ServerMember peer, Contact contact)
     {

@@ -64,9 +64,12 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <summary>Whether a command was applied, so that the request had an effect even if it fails afterwards.</summary>
     public bool IsApplied { get; private set; }
 
+    /// <summary>Whether the request is served even while the node is withdrawn.</summary>
+    public bool IgnoresWithdrawal { get; init; }
+
     protected HttpContext Http { get; }
 
-    private IKvorum Node => _gate.RunningNode;
+    private IKvorum Node => IgnoresWithdrawal ? _gate.InspectedNode : _gate.RunningNode;
 
     public static ClientRequest Of(HttpContext http) => http.Features.GetRequiredFeature<ClientRequest>();
 
@@ -283,8 +286,18 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     {
         if (consistency is not Consistency.Local)
         {
+            RefuseIfWithdrawn();
             await _gate.CatchUpAsync(consistency, this).ConfigureAwait(false);
             await Caller.RecheckRuleAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <exception cref="WithdrawnException">The node serves no data.</exception>
+    public void RefuseIfWithdrawn()
+    {
+        if (!IgnoresWithdrawal && _gate.DataRefusal is { } refusal)
+        {
+            throw refusal;
         }
     }
 
@@ -354,7 +367,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     public async Task<HashResult> HashAsync(long revision)
     {
         await Caller.CatchUpAfterStartAsync().ConfigureAwait(false);
-        var hash = await Node.HashAsync(new HashQuery(revision), Cancel).ConfigureAwait(false);
+        var hash = await _gate.InspectedNode.HashAsync(new HashQuery(revision), Cancel).ConfigureAwait(false);
         await Caller.RecheckRuleAsync().ConfigureAwait(false);
         return hash;
     }
@@ -366,10 +379,12 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         if (consistency is not Consistency.Local)
         {
             // Leave a quarter of the time, so that a refusal reaches the client before its own deadline.
+            RefuseIfWithdrawn();
             await _gate.ConfirmCurrentAsync(Remaining * 3 / 4, Cancel).ConfigureAwait(false);
         }
 
-        var capture = await Node.CaptureAsync(Cancel).ConfigureAwait(false);
+        var isRescue = consistency is Consistency.Local && _gate.Withdrawal is Withdrawal.Diverged;
+        var capture = await (isRescue ? _gate.InspectedNode : Node).CaptureAsync(Cancel).ConfigureAwait(false);
         try
         {
             // Fail if the authentication state may be out of date. Catching up would not help, because the snapshot has

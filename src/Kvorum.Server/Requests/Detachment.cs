@@ -16,4 +16,7 @@ internal enum Detachment
 
     /// <summary>The node serves nothing, because its data may not be its cluster's.</summary>
     Paused,
+
+    /// <summary>The node serves no data, for a <see cref="Withdrawal"/>.</summary>
+    Withdrawn,
 }

@@ -69,7 +69,7 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
         : Running.ReadAsync(txn, consistency, timeout, cancel));
 
     public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel) =>
-        ForCaller(Running.HashAsync(query, cancel));
+        ForCaller(gate().InspectedNode.HashAsync(query, cancel));
 
     public Task<NodeCapture> CaptureAsync(CancellationToken cancel)
     {

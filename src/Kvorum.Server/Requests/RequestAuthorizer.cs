@@ -298,7 +298,7 @@ internal sealed class RequestAuthorizer : IDisposable
         }
         catch (ClusterCorruptException)
         {
-            await _gate.RunningNode.AlarmsAsync(_deadline.Remaining, _deadline.Cancel).ConfigureAwait(false);
+            await _gate.InspectedNode.AlarmsAsync(_deadline.Remaining, _deadline.Cancel).ConfigureAwait(false);
         }
     }
 
@@ -388,7 +388,7 @@ internal sealed class RequestAuthorizer : IDisposable
         {
             // Wait for only three quarters of the remaining time, so that the error reaches the client before its own
             // deadline.
-            await _gate.RunningNode.ReadAsync(
+            await _gate.InspectedNode.ReadAsync(
                 RequestGate.AnyKey, Consistency.Local, _deadline.Remaining * 3 / 4, _deadline.Cancel)
                 .ConfigureAwait(false);
         }

@@ -22,6 +22,8 @@ internal sealed class RequestGate
     private volatile string? _closedBecause;
     private volatile bool _isSuspended;
     private volatile bool _hasRival;
+    private volatile bool _hasFormerBackups;
+    private volatile bool _hasDiverged;
     private volatile bool _awaitsAuth;
     private long _startedAt;
 
@@ -55,7 +57,7 @@ internal sealed class RequestGate
         Limits = RequestLimits.Of(options);
         TtlSecondsMin = Math.Max(1, (long)Math.Ceiling(1.5m * (decimal)options.ElectionTimeout.TotalSeconds));
         Passwords = new Passwords(options.Auth.BcryptCost, logger, time);
-        Tokens = new Tokens(() => RunningNode, () => Status.ClusterId, options, time);
+        Tokens = new Tokens(() => InspectedNode, () => Status.ClusterId, options, time);
         Monitor = new AuthMonitor(this, time);
         SlowRequests = new SlowRequestLog(this, options.ElectionTimeout, logger, time);
         LostWrites = new LostWrites(() => Status, options.ElectionTimeout, time);
@@ -134,12 +136,22 @@ internal sealed class RequestGate
 
     public IReadOnlyList<Holder> Holders => _node.Holders;
 
-    public long Revision => RunningNode.Revision;
+    public long Revision => InspectedNode.Revision;
+
+    /// <summary>Whether this node has applied no write to a key. An empty store begins at revision 1.</summary>
+    public bool IsUnwritten => _node.Revision <= 1;
 
     /// <summary>The node as a <c>KvorumNode</c>; null if it is a substitute, such as a test double.</summary>
     public KvorumNode? LocalNode => _node as KvorumNode;
 
     public bool IsSuspended => _isSuspended;
+
+    public Withdrawal Withdrawal => _hasDiverged ? Withdrawal.Diverged
+        : _hasFormerBackups && IsUnwritten ? Withdrawal.DataLost
+        : Withdrawal.None;
+
+    /// <summary>The failure of a request for data while the node is withdrawn; otherwise null.</summary>
+    public WithdrawnException? DataRefusal => Withdrawal is not Withdrawal.None and var cause ? new(cause) : null;
 
     /// <summary>How long after its start a node that is not warm begins to send clients on.</summary>
     public TimeSpan DetachedAfter { get; }
@@ -155,6 +167,11 @@ internal sealed class RequestGate
             if (_isSuspended)
             {
                 return Detachment.Paused;
+            }
+
+            if (Withdrawal is not Withdrawal.None)
+            {
+                return Detachment.Withdrawn;
             }
 
             var status = Status;
@@ -177,7 +194,7 @@ internal sealed class RequestGate
     /// but every other impairment does.
     /// </summary>
     public bool IsWarmingUp => Status is { IsWarm: false, Impairment: Impairment.None or Impairment.ApplyStalled }
-        and { Role: not NodeRole.Stopped } && !_isSuspended && _closedBecause is null;
+        and { Role: not NodeRole.Stopped } && !_isSuspended && _closedBecause is null && Withdrawal is Withdrawal.None;
 
     /// <summary>Whether the node has not become warm within <see cref="DetachedAfter"/> of its start.</summary>
     public bool IsOverdue =>
@@ -186,7 +203,18 @@ internal sealed class RequestGate
     /// <summary>Completes when the node is warm; null if the node is a substitute.</summary>
     public Task? WarmedUp => _warmedUp;
 
-    public IKvorum RunningNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason)
+    /// <summary>The node, for operations on its data.</summary>
+    public IKvorum RunningNode
+    {
+        get
+        {
+            var node = InspectedNode;
+            return DataRefusal is { } refusal ? throw refusal : node;
+        }
+    }
+
+    /// <summary>The node, for what a withdrawn node still serves: its status, hashes, and logins for those.</summary>
+    public IKvorum InspectedNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason)
         : _isSuspended ? throw new NoLeaderException()
         : _node;
 
@@ -202,6 +230,11 @@ internal sealed class RequestGate
 
     /// <summary>Records whether another cluster has a leader in the place of this node's cluster.</summary>
     public void SetRival(bool exists) => _hasRival = exists;
+
+    /// <summary>Records whether backups show that an empty store must not be served.</summary>
+    public void SetFormerBackups(bool exist) => _hasFormerBackups = exist;
+
+    public void SetDiverged(bool hasDiverged) => _hasDiverged = hasDiverged;
 
     public void Open(KvorumNode restarted)
     {
@@ -220,18 +253,18 @@ internal sealed class RequestGate
 
     /// <summary>Waits until this node has applied every change acknowledged anywhere (thesis §6.4).</summary>
     public Task CatchUpAsync(Consistency consistency, IRequestDeadline deadline) =>
-        RunningNode.ReadAsync(AnyKey, consistency, deadline.Remaining, deadline.Cancel);
+        InspectedNode.ReadAsync(AnyKey, consistency, deadline.Remaining, deadline.Cancel);
 
     /// <summary>Like a linearizable <see cref="CatchUpAsync"/>, but also succeeds under the CORRUPT alarm.</summary>
     public Task ConfirmCurrentAsync(TimeSpan timeout, CancellationToken cancel) =>
-        RunningNode.AlarmsAsync(timeout, cancel);
+        InspectedNode.AlarmsAsync(timeout, cancel);
 
     /// <summary>Tries for up to a second to catch up with the leader, and returns normally if that fails.</summary>
     public async Task TryCatchUpAsync(IRequestDeadline deadline)
     {
         try
         {
-            await RunningNode.ReadAsync(AnyKey, Consistency.Linearizable, BriefCatchUpMax, deadline.Cancel)
+            await InspectedNode.ReadAsync(AnyKey, Consistency.Linearizable, BriefCatchUpMax, deadline.Cancel)
                 .ConfigureAwait(false);
         }
         catch (KvorumException)

@@ -92,6 +92,12 @@ public sealed class KvorumOptions
     public TimeSpan RequestTimeout { get; set; } = Defaults.RequestTimeout;
 
     /// <summary>
+    /// How long a node that has never had another member delays its start, so that a cluster which lists it can show
+    /// that its disk was wiped. Default 1.5 s, at most 1 min. A node without a <see cref="PeerUrl"/> never waits.
+    /// </summary>
+    public TimeSpan FirstNodeWait { get; set; } = Defaults.FirstNodeWait;
+
+    /// <summary>
     /// The store's quota in bytes. Above it, the NOSPACE alarm makes the cluster refuse puts. Default: half of the
     /// process's memory limit, or no limit with RocksDB.
     /// </summary>
@@ -260,6 +266,7 @@ public sealed class KvorumOptions
         MovesLeaderForLatency = MovesLeaderForLatency,
         HasStableLeadership = HasStableLeadership,
         RequestTimeout = RequestTimeout,
+        FirstNodeWait = FirstNodeWait,
         SnapshotLogBytes = SnapshotLogBytes,
         WalSegmentBytes = WalSegmentBytes,
         EngineBytesMax = EngineBytesMax,

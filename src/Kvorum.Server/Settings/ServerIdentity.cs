@@ -36,6 +36,17 @@ internal static class ServerIdentity
         return FirstBytes(text.ToString());
     }
 
+    /// <summary>
+    /// The name of the marker file that ties a cluster's backups to the id that these settings give after a start on
+    /// empty directories. Null if that is the cluster's own id, which the backups' names already show.
+    /// </summary>
+    public static string? SettingsMarker(ServerOptions options, ulong cluster) =>
+        ClusterId(options.InitialClusterToken, options.InitialCluster) is var id && id != cluster
+            ? SettingsMarker(id)
+            : null;
+
+    public static string SettingsMarker(ulong id) => $"settings_{id:x16}";
+
     private static ulong FirstBytes(string text)
     {
         var hash = SHA256.HashData(Encoding.UTF8.GetBytes(text));

@@ -179,6 +179,15 @@ public sealed record ServerOptions
     /// </summary>
     internal bool IgnoresRunningCluster { get; init; }
 
+    /// <summary>
+    /// How long a node that has never had another member waits at its start for a cluster that lists it to call. The
+    /// default is the peers' longest pause between two dials, and half as much again for the handshake.
+    /// </summary>
+    public TimeSpan FirstNodeWait { get; init; } = 1.5 * PeerLimits.BackOffMax;
+
+    /// <summary>Whether the data directory is deleted at the end, so that starting empty is no loss.</summary>
+    internal bool IsTemporary { get; init; }
+
     /// <summary>Joins the cluster that runs at the URLs of <see cref="InitialCluster"/>, if there is one.</summary>
     internal bool JoinsAutomatically { get; init; }
 
@@ -308,6 +317,9 @@ internal static class ScalarSettings
             10, (long)ServerLimits.RequestTimeoutMax.TotalMilliseconds,
             options => options.RequestTimeout, (options, value) => options with { RequestTimeout = value }) with
         { Property = nameof(KvorumOptions.RequestTimeout), IsLenient = true },
+        Duration("first-node-wait", "A single node's wait for former members at its start.", 0, 60_000,
+            options => options.FirstNodeWait, (options, value) => options with { FirstNodeWait = value }) with
+        { Property = nameof(KvorumOptions.FirstNodeWait) },
         Bytes("snapshot-log-bytes", "Log bytes after which a snapshot is taken.", 4 << 10, 1L << 40,
             options => options.SnapshotLogBytes, (options, value) => options with { SnapshotLogBytes = value }) with
         { Property = nameof(KvorumOptions.SnapshotLogBytes), IsLenient = true },

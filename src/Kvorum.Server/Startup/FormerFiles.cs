@@ -19,7 +19,7 @@ internal sealed class FormerFiles(ServerOptions options)
         MemberMetadata.FileName, "identity", "loss.txt", "flight.txt", "wal", "wal.mended", "wal.damaged", "snap",
         "engine",
         "new-cluster", ForcedCluster.DoneName, WalDirectory.IdFileName, Mirror.MirrorClaim.FileName, AppliedFile.Name,
-        IdentityMonitor.ReplacedFileName, SplitRecord.FileName,
+        IdentityMonitor.ReplacedFileName, SplitRecord.FileName, LostData.MarkerName, Divergence.FileName,
     ];
 
     private readonly FileDisk _disk = new();

@@ -29,7 +29,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         Assert.Single(old.Fulls);
 
         Directory.Delete(_node.Options().DataPath, recursive: true);
-        await _node.StartAsync();
+        await _node.StartAsync(_node.Options() with { IsTemporary = true }); // As if the archive had been unreadable.
         using var client = new Kvorum.Client.KvorumClient(_node.Server.ClientUrls[0].ToString());
         await _node.ArchivedAsync(await client.PutAsync("key", "recreated", cancel: Cancel));
 

@@ -48,6 +48,7 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
         ListenPeerUrls = [new Uri($"http://127.0.0.1:{_port + 1}")],
         InitialCluster = [new("n1", new Uri($"http://127.0.0.1:{_port + 1}"))],
         WalSegmentBytes = 1 << 20,
+        FirstNodeWait = TimeSpan.Zero,
         Archive = "s3://hooked",
         OpenBucket = _ => this,
     };

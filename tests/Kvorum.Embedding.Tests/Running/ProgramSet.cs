@@ -50,6 +50,7 @@ internal sealed class ProgramSet : IAsyncDisposable
         options.DataPath = Path.Combine(DataPath, options.Name);
         options.HeartbeatInterval = TimeSpan.FromMilliseconds(50);
         options.ElectionTimeout = TimeSpan.FromMilliseconds(500);
+        options.FirstNodeWait = TimeSpan.Zero;
         options.HasStableLeadership = TestLeadership.IsStable;
         options.WalSegmentBytes = 8 * 1024 * 1024;
         for (var member = 1; member <= _peerPorts.Length; member++)

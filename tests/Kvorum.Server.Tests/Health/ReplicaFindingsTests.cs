@@ -42,6 +42,30 @@ public sealed class ReplicaFindingsTests
         Assert.Equal((Severity.Weak, "state-differs n1 n2 n4"), (finding.Severity, finding.Key));
     }
 
+    [Fact]
+    public void Only_a_majority_of_the_same_build_outvotes_a_node()
+    {
+        var (odd, first, second) = (Node(3, 9, divergesAt: 5), Node(1, 9), Node(2, 9));
+        NodeReport[] notCounted =
+        [
+            second with { Version = "0.9.0" }, second with { Build = "other" }, second with { SupportedVersion = 99 },
+            Node(4, 9), Node(2, 9, divergesAt: 5),
+        ];
+
+        Assert.Equal(9UL, ReplicaFindings.OutvotedAt(odd, [first, second]));
+        Assert.Null(ReplicaFindings.OutvotedAt(first, [odd, second]));
+        Assert.All(notCounted, other => Assert.Null(ReplicaFindings.OutvotedAt(odd, [first, other])));
+    }
+
+    [Fact]
+    public void Agreement_before_the_difference_confirms_nothing()
+    {
+        var odd = Node(3, 5_000, divergesAt: 4_500);
+
+        Assert.False(ReplicaFindings.IsConfirmed(odd, [Node(1, 4_200)], since: 5_000));
+        Assert.True(ReplicaFindings.IsConfirmed(Node(3, 5_000), [Node(1, 5_000)], since: 5_000));
+    }
+
     private static NodeReport Node(int number, ulong applied, ulong divergesAt = ulong.MaxValue)
     {
         var hashes = new RecentHashes();

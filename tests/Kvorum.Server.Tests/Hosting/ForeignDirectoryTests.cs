@@ -69,9 +69,9 @@ public sealed class ForeignDirectoryTests
         await Task.WhenAll(cluster.Servers.Select(server => server.StopAsync()));
         Directory.Delete(Alone(1).DataPath, recursive: true);
         var wiped = await cluster.StartAsync(Alone(1));
-        await cluster.GetUntilAsync(1, "/readyz", 200);
+        await wiped.Node.PutTextAsync("rebuilt", "value", Cancel);
 
-        // One old machine has no leader, so it does not stop a node that may have been rebuilt on purpose.
+        // One old machine has no leader, so it does not stop a node that has taken writes since.
         var second = await cluster.StartAsync(Alone(2) with { RequestTimeout = TimeSpan.FromSeconds(1) });
         await Wait.UntilAsync("the report", 2 * Wait.Usual, () => Reports("foreign-peer"));
         Assert.Equal(404, (await cluster.GetAsync(1, "/v1/kv/key")).Status);
@@ -90,6 +90,56 @@ public sealed class ForeignDirectoryTests
 
         ServerOptions Alone(int node) =>
             cluster.Options(node) with { InitialCluster = [cluster.Options(node).InitialCluster[node - 1]] };
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_wiped_first_node_takes_no_write_while_even_a_leaderless_member_calls(bool hasOtherId)
+    {
+        await using var cluster = new TestCluster(2);
+        var options = Alone(1);
+        var first = await cluster.StartAsync(options);
+        await first.Node.PutTextAsync("key", "value", Cancel);
+        await first.StopAsync();
+        first = await cluster.StartAsync(options with { ForcesNewCluster = hasOtherId });
+        var second = await cluster.StartAsync(Alone(2) with { JoinUrls = [cluster.Url(1, "/")] });
+        await Wait.UntilAsync("the promotion", Wait.Usual, () => first.Node.Status.Members.All(one => one.IsVoter));
+        await cluster.SettledAsync();
+        await first.StopAsync();
+        Directory.Delete(options.DataPath, recursive: true);
+
+        await cluster.StartAsync(options with { FirstNodeWait = 1.5 * PeerLimits.BackOffMax });
+
+        using var value = new StringContent("lost");
+        using var response = await cluster.Http.PutAsync(cluster.Url(1, "/v1/kv/new"), value, Cancel);
+        Assert.Equal(503, (int)response.StatusCode);
+        await cluster.GetUntilAsync(1, "/", body => body.Contains(Finding.MustJoin, StringComparison.Ordinal));
+        Assert.False(second.Stopped.IsCompleted);
+
+        ServerOptions Alone(int node) =>
+            cluster.Options(node) with { InitialCluster = [cluster.Options(node).InitialCluster[node - 1]] };
+    }
+
+    [Theory]
+    [InlineData("http://127.0.0.1:2380", "http://127.0.0.1:2380", false)]
+    [InlineData("http://localhost:2380", "http://localhost:2380", false)]
+    [InlineData("http://127.0.0.1:0", "http://127.0.0.1:4000", false)]
+    [InlineData("http://0.0.0.0:2380", "http://10.0.0.1:2380", true)]
+    [InlineData("http://127.0.0.1:4000", "http://127.0.0.1:4000", true)]
+    public void A_first_node_waits_for_calls_except_at_a_default_or_random_port(string listen, string peer, bool waits)
+    {
+        var options = new ServerOptions
+        {
+            Name = "n1",
+            DataPath = "n1",
+            ListenClientUrls = [],
+            AdvertiseClientUrls = [],
+            ListenPeerUrls = [new(listen)],
+            InitialCluster = [new("n1", new(peer))],
+        };
+
+        Assert.Equal(waits, IdentityMonitor.CallWaitOf(options) > PeerLimits.BackOffMax);
     }
 
     [Fact]

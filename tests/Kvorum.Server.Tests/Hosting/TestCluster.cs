@@ -59,6 +59,7 @@ internal sealed class TestCluster : IAsyncDisposable
         PeerTls = _certificates?.Issue($"n{node}-peer") ?? new TlsFiles(),
         HeartbeatInterval = TimeSpan.FromMilliseconds(50),
         ElectionTimeout = TimeSpan.FromMilliseconds(500),
+        FirstNodeWait = TimeSpan.Zero,
         HasStableLeadership = TestLeadership.IsStable,
         WalSegmentBytes = 8 * 1024 * 1024,
     };

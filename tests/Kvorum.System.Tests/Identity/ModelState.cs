@@ -74,11 +74,14 @@ internal sealed record ModelProcess(int EntriesAtStart, ulong[] SplitClustersAtS
 
     public Contact[] PausedFor { get; init; } = [];
 
+    /// <summary>It is a single node without writes, and is paused because a member calls it.</summary>
+    public bool IsCalled { get; init; }
+
     /// <summary>It has a finding about its identity.</summary>
     public bool Reports { get; init; }
 
     public string Key => $"{EntriesAtStart} {SplitClustersAtStart.Length} {Leader} {Links} {HellosFrom} "
-        + $"{string.Concat(Acknowledged)}{HasWorked}{HasServed}{IsSuspended}{PausedFor.Length}{Reports}";
+        + $"{string.Concat(Acknowledged)}{HasWorked}{HasServed}{IsSuspended}{PausedFor.Length}{IsCalled}{Reports}";
 }
 
 internal sealed record Machine(Listing Listing)

@@ -1,3 +1,4 @@
+using Kvorum.Node;
 using Kvorum.Server;
 
 namespace Kvorum.SystemTests.Identity;
@@ -60,6 +61,8 @@ internal static class Probes
             PausedFor = larger is null ? []
                 : own.IsPaused ? process.PausedFor
                 : [.. Contact.Of(ContactReason.Caller, larger.Members!)],
+            IsCalled = own.MayPause && disk.Writes is "" && !world.Setup.IsOld(node)
+                && refusals.Any(one => one.To == node && IsMembersCall(world, one)),
             Reports = verdicts.Any(group => group.Key is not IdentityVerdict.Serve)
                 || contacts.Any(contact => contact.Reason is ContactReason.ForeignDirectory)
                 || refusals.Any(one => one.To == node
@@ -70,6 +73,13 @@ internal static class Probes
     private static bool IsStrangersCall(World world, Refusal refusal) => refusal.IsByListener
         && !world.Setup.IsOld(refusal.To) && Contact.ReasonFor(refusal.Verdict) is not null
         && world.Disk(refusal.To).Membership.Members.Count == 1;
+
+    /// <summary>Whether <see cref="IdentityExchange.CallingMember"/> would name the dialler.</summary>
+    private static bool IsMembersCall(World world, Refusal refusal) =>
+        !world.Setup.IsOld(refusal.From) && world.Runs(refusal.From) && (IsStrangersCall(world, refusal)
+            || (refusal is { Verdict: PeerVerdict.OtherCluster, Dialled.Node: var id }
+                && id == world.Disk(refusal.To).Note.Node
+                && HelloRule.RecordOf(world.Disk(refusal.From).Identity, id).Incarnation != 0));
 
     /// <summary>The contacts that <see cref="IdentityExchange"/> collects.</summary>
     private static IEnumerable<Contact> ContactsFrom(World world, int node, List<Refusal> refusals)

@@ -101,7 +101,7 @@ internal sealed class World(ModelSetup setup)
     public bool Runs(int machine) => Machines[machine].Process is not null;
 
     public bool Serves(int machine) =>
-        Machines[machine].Process is { Leader: not null, IsSuspended: false, PausedFor: [] };
+        Machines[machine].Process is { Leader: not null, IsSuspended: false, PausedFor: [], IsCalled: false };
 
     public bool Reaches(int from, int to) => from != to && Runs(to) && Isolated != from && Isolated != to;
 

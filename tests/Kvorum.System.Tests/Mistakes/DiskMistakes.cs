@@ -145,7 +145,7 @@ internal static class DiskMistakes
             s.N3.Omitted = ["--initial-cluster"];
             s.Hide(s.N3);
             s.N3.Start();
-            await s.WriteOnAsync(s.N3);
+            await Wait.UntilAsync("the pause", Wait.Usual, () => s.N3.Log.Contains("must-join"));
         })
         {
             Setup = Mistake.Open, Finding = Mistake.TwoClusters, Advice = Mistake.Return,

@@ -114,8 +114,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             return await call.CaptureAsync(isLocal ? Consistency.Local : Consistency.Linearizable)
                 .ConfigureAwait(false);
         }
-        catch (KvorumException e)
-            when (e is AuthUnknownException or NoLeaderException or ReadTimeoutException or NodeImpairedException)
+        catch (KvorumException e) when (e is AuthUnknownException or NoLeaderException or ReadTimeoutException
+            or NodeImpairedException or WithdrawnException)
         {
             // etcd's Go client repeats this call for ever after Unavailable, and etcdctl sets no deadline.
             var mayRetry = call.IsJson || call.IsKvorumClient;
@@ -127,6 +127,7 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
     /// <summary>Explains a refusal. It names --local only if the node would serve that.</summary>
     private string RefusalText(KvorumException failure, bool isLocal) => node.Context.Gate switch
     {
+        { IsSuspended: false, DataRefusal: { } refusal } => $"kvorum: {refusal.Message}",
         { IsBlank: true } or { IsOutdated: true } or { IsAuthKnown: false } =>
             $"{EtcdErrors.NoLeaderText}. {new AuthUnknownException().Message}",
         { IsSuspended: false } when !isLocal =>
