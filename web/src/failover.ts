@@ -1,6 +1,6 @@
 import { batch, signal } from '@preact/signals';
 import { addressOf } from './clusters/list';
-import { askAs, hasStatus, homeUrl, rootUrl } from './node';
+import { askAs, hasImplicitUser, hasStatus, homeUrl, rootUrl } from './node';
 
 export interface Info {
   node: string;
@@ -38,6 +38,8 @@ async function findMember(): Promise<boolean> {
   const known = info.peek();
   // Without the cluster's id, a member cannot be told from a stranger.
   if (!known?.cluster) return false;
+  // Another member would not know the user: it ignores a certificate on a request from another origin.
+  if (hasImplicitUser()) return false;
   const isGone = await askAs(null, 'dashboard/cluster', { timeout: ownTimeout }).then(() => false, (error) => hasStatus(error, 0, 502, 503, 504));
   if (!isGone) return false;
   const urls = new Set([homeUrl, ...(known.failover ?? []).flatMap((url) => addressOf(url) ?? [])]);

@@ -27,6 +27,11 @@ export class Refusal extends Error {
   constructor(message: string, readonly status: number, readonly problem: Readonly<Record<string, unknown>> = {}) {
     super(message);
   }
+
+  /** Whether the node's response is missing, so that a write may have been applied. A proxy then sends an error of its own. */
+  get isUnanswered(): boolean {
+    return this.status === 0 || ([502, 503, 504].includes(this.status) && !('type' in this.problem || 'code' in this.problem));
+  }
 }
 
 export interface Request {
@@ -48,12 +53,18 @@ export interface Credentials {
   header(): string | null;
   /** Called with a header that the node rejected. True if there is a new one to try. */
   renew(rejected: string | null): Promise<boolean>;
+  /** Whether a client certificate or a proxy names the user, so that the page has no credentials of its own. */
+  isImplicit(): boolean;
 }
 
 let credentials: Credentials | null = null;
 
 export function setCredentials(source: Credentials): void {
   credentials = source;
+}
+
+export function hasImplicitUser(): boolean {
+  return credentials?.isImplicit() ?? false;
 }
 
 export function hasStatus(error: unknown, ...statuses: number[]): boolean {
@@ -79,11 +90,9 @@ export async function askAs(authorization: string | null, path: string, request:
   const isRaw = body === undefined || typeof body === 'string' || body instanceof Blob || body instanceof ArrayBuffer
     || ArrayBuffer.isView(body);
   const limit = timeout === Infinity ? new AbortController().signal : AbortSignal.timeout(timeout);
-  // With this query, a node whose gateway is disabled still serves the dashboard.
-  const target = path.startsWith('v3/') ? `${path}?kvorum` : path;
   let response: Response;
   try {
-    response = await fetch(nodeUrl(target, request.root), {
+    response = await fetch(nodeUrl(targetOf(path), request.root), {
       method,
       headers: isRaw ? headers : { 'Content-Type': 'application/json', ...headers },
       body: isRaw ? (body as BodyInit | undefined) : JSON.stringify(body),
@@ -98,6 +107,14 @@ export async function askAs(authorization: string | null, path: string, request:
   }
   if (response.ok) return response;
   throw await refusalOf(response);
+}
+
+function targetOf(path: string): string {
+  if (!path.startsWith('v3/')) return path;
+  // Under /v3/ itself, a client certificate names no user.
+  const prefix = hasImplicitUser() && homeUrl.startsWith('https:') ? 'dashboard/' : '';
+  // With this query, a node whose gateway is disabled still serves the dashboard.
+  return `${prefix}${path}?kvorum`;
 }
 
 export async function askJson<T>(path: string, request: Request = {}): Promise<T> {
@@ -119,5 +136,6 @@ async function refusalOf(response: Response): Promise<Refusal> {
   } catch {
     // Not JSON: say it with the text.
   }
+  if (response.headers.get('Content-Type')?.startsWith('text/html')) return new Refusal(`A proxy responded with status ${response.status}.`, response.status);
   return new Refusal(text.trim() || `The node responded with status ${response.status}.`, response.status);
 }

@@ -43,7 +43,7 @@ internal readonly struct Credentials(string? header, string? commonName)
 
         // Ignore the client certificate on cross-origin requests. A browser also presents its certificate on requests
         // made by other sites' pages.
-        var usesCertificate = header is null && trustsCertificate && !isGateway
+        var usesCertificate = header is null && trustsCertificate && (!isGateway || IsFromOwnDashboard(http.Request))
             && headers["Sec-Fetch-Site"] is not ["cross-site" or "same-site"];
         var certificate = usesCertificate ? http.Features.Get<VerifiedClient>() : null;
         return new Credentials(header, certificate?.CommonName)
@@ -65,6 +65,14 @@ internal readonly struct Credentials(string? header, string? commonName)
                 ? (name, password)
                 : ("", "");
     }
+
+    /// <summary>
+    /// Whether this node's own page sent a gateway request. The header must be present, because a browser may omit it
+    /// when another site's page opens a WebSocket.
+    /// </summary>
+    private static bool IsFromOwnDashboard(HttpRequest request) =>
+        request.Path.Value.AsSpan().StartsWith(EtcdPaths.DashboardPrefix, StringComparison.Ordinal)
+        && request.Headers["Sec-Fetch-Site"] is ["same-origin"];
 
     /// <summary>
     /// Reads the token of a JSON gateway request, from either the <c>Grpc-Metadata-Token</c> header or the WebSocket

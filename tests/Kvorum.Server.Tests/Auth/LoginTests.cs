@@ -104,6 +104,10 @@ public sealed class LoginTests
         Assert.Equal("peer-ca-shared", $"{(await cluster.OkAsync(null, "GET /"))?["status"]?["auth_warnings"]?[0]}");
         Assert.Equal(400, await cluster.StatusAsync(null, "POST /v3/maintenance/status", new { }));
         Assert.Equal(401, (await cluster.AskAsync(null, "GET /", null, 1, ("Sec-Fetch-Site", "cross-site"))).Status);
+        Assert.Equal(200, await GatewayStatusAsync("/dashboard/v3", "same-origin"));
+        Assert.Equal(400, await GatewayStatusAsync("/dashboard/v3", "same-site"));
+        Assert.Equal(400, await GatewayStatusAsync("/v3", "same-origin"));
+        Assert.Equal(400, await cluster.StatusAsync(null, "POST /dashboard/v3/maintenance/status", new { }));
         using var alice = new EtcdClient(cluster.Nodes.Url(1, "/"), TlsClient.Open(certificates.Issue("alice")));
         using var nameless =
             new EtcdClient(cluster.Nodes.Url(1, "/"), TlsClient.Open(certificates.Issue("o", "O=root")));
@@ -111,6 +115,10 @@ public sealed class LoginTests
         Assert.Equal("etcdserver: permission denied", (await EtcdClient.FailureOfAsync(alice.GetAsync("b"))).Detail);
         Assert.Equal(
             "etcdserver: user name is empty", (await EtcdClient.FailureOfAsync(nameless.GetAsync("b"))).Detail);
+
+        async Task<int> GatewayStatusAsync(string prefix, string site) =>
+            (await cluster.AskAsync(null, $"POST {prefix}/maintenance/status", new { }, 1, ("Sec-Fetch-Site", site)))
+            .Status;
     }
 
     [Theory]

@@ -49,7 +49,7 @@ export function startSession(): void {
   } catch {
     // Storage is disabled.
   }
-  setCredentials({ header: () => header.peek(), renew });
+  setCredentials({ header: () => header.peek(), renew, isImplicit: () => header.peek() === null && Boolean(identity.peek()?.user) });
   // A login that waits for a dead node must not hold up the one at its successor.
   rootUrl.subscribe(() => { renewal = null; });
   void poll();
@@ -100,6 +100,12 @@ export async function logOut(): Promise<void> {
   reload();
 }
 
+/** Null if the node cannot tell: authentication is off, the request fails, or Basic authentication cannot carry the name. */
+export async function isPasswordOf(name: string, password: string): Promise<boolean | null> {
+  if (name.includes(':')) return null;
+  return identify(basicHeader({ name, password })).then((found) => found.enabled ? found.user === name : null, () => null);
+}
+
 async function identify(authorization: string | null): Promise<Identity> {
   try {
     return await (await askAs(authorization, 'v1/auth')).json() as Identity;
@@ -118,11 +124,15 @@ async function authenticate(given: Login): Promise<{ header: string; identity: I
     granted = `Bearer ${(await response.json() as { token: string }).token}`;
   } catch (error) {
     if (!hasStatus(error, 0, 503, 504)) throw error;
-    granted = `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${given.name}:${given.password}`)))}`;
+    granted = basicHeader(given);
   }
   const found = await identify(granted);
   if (found.enabled && found.user === null) throw new Refusal('Incorrect user name or password.', 401);
   return { header: granted, identity: found };
+}
+
+function basicHeader({ name, password }: Login): string {
+  return `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${name}:${password}`)))}`;
 }
 
 /** Requests that are rejected together share one login. */

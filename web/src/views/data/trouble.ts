@@ -55,7 +55,7 @@ export function troubleOf(error: unknown, isWrite: boolean): Trouble {
   if (known) return { title: known[0], text: isWrite ? known[1] : known[1].replace('Nothing was changed; t', 'T'), isUnknown: problem === 'outcome-unknown' };
   const text = error instanceof Error ? error.message : String(error);
   // A request that went out and was never answered is as open as one that timed out.
-  if (error instanceof Refusal && error.status === 0) {
+  if (error instanceof Refusal && error.isUnanswered) {
     return isWrite
       ? { title: 'No response', text: `${text} The write may have been applied: refresh before you repeat it.`, isUnknown: true }
       : { title: 'No response', text, isUnknown: false };

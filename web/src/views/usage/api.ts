@@ -1,6 +1,6 @@
 import { addressOf } from '../../clusters/list';
 import { info } from '../../failover';
-import { askJson, rootUrl } from '../../node';
+import { askJson, hasImplicitUser, rootUrl } from '../../node';
 import type { Reader } from '../../ui/reader';
 import type { Key } from '../data/bytes';
 import {
@@ -49,7 +49,9 @@ export const readQuotas: Reader<Quotas> = async (show, signal) => {
 export const readLoad: Reader<ReturnType<typeof sumLoad>> = async (show, signal) => {
   for (let isFirst = true; !signal.aborted; isFirst = false) {
     if (isFirst || !document.hidden) {
-      const roots = new Set([rootUrl.peek(), ...(info.peek()?.failover ?? []).flatMap((url) => addressOf(url) ?? [])]);
+      // Another member would not know a user who is named by a certificate or a proxy, and its refusal would end the session.
+      const others = hasImplicitUser() ? [] : info.peek()?.failover ?? [];
+      const roots = new Set([rootUrl.peek(), ...others.flatMap((url) => addressOf(url) ?? [])]);
       const results = await Promise.allSettled([...roots].map((root) => askJson<NodeLoad>('v1/usage/users', { root, signal, timeout: loadInterval })));
       const responses = results.flatMap((one) => one.status === 'fulfilled' ? [one.value] : []);
       const [own] = results;
