@@ -100,7 +100,7 @@ test('history shows what each version changed, and brings back an old one, also 
   expect(await get('shop/cup')).toBe('green\nlarge');
 
   await panel.getByRole('button', { name: /^Delete/ }).click();
-  await page.getByRole('dialog').getByRole('button', { name: 'Delete', exact: true }).click();
+  await page.getByRole('alertdialog').getByRole('button', { name: 'Delete', exact: true }).click();
   await panel.getByText('It was deleted at revision').waitFor();
   expect(await get('shop/cup')).toBe('status 404');
   await panel.getByRole('button', { name: 'History' }).click();

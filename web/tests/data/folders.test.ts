@@ -5,8 +5,8 @@ import { behind, flatPage, isMatch, levelRow, stepsOf, type KeyRow } from '../..
 describe('a level of the tree', () => {
   it('has keys and folders as the node tells, whatever their bytes are', () => {
     expect(levelRow({ folder: 'größe/', folderEncoding: 'utf-8', count: 3 })).toEqual({ kind: 'folder', key: keyOfText('größe/'), count: 3 });
-    expect(levelRow({ key: '/wA=', keyEncoding: 'base64', createRevision: 1, modRevision: 2, version: 3, lease: 7 }))
-      .toEqual({ kind: 'key', key: '\xff\0', createRevision: 1, modRevision: 2, version: 3, lease: '7' });
+    expect(levelRow({ key: '/wA=', keyEncoding: 'base64', createRevision: 1, modRevision: 2, version: 3, lease: '7fffffffffffffff' }))
+      .toEqual({ kind: 'key', key: '\xff\0', createRevision: 1, modRevision: 2, version: 3, lease: '9223372036854775807' });
   });
 
   it('goes on behind its last row, past all that is in a folder', () => {

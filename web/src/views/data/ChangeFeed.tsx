@@ -1,7 +1,6 @@
 import { count } from '../../recording/words';
-import { href } from '../../route';
 import { Badge } from '../../ui/parts';
-import { bytesOf, fromBase64, toRoute, type Key } from './bytes';
+import { bytesOf, fromBase64, type Key } from './bytes';
 import type { Change } from './changes';
 import { KeyName } from './KeyName';
 import { glimpse } from './value';
@@ -11,7 +10,7 @@ import type { WatchState } from './watch';
 export const glimpsed = 480;
 
 /** What changes under the prefix, the newest first. */
-export function ChangeFeed({ state, changes, prefix }: { state: WatchState; changes: Change[]; prefix: Key }) {
+export function ChangeFeed({ state, changes, prefix, linkTo }: { state: WatchState; changes: Change[]; prefix: Key; linkTo: (key: Key) => string }) {
   return (
     <section class="panel key-panel feed" aria-label="Changes">
       <header>
@@ -26,7 +25,7 @@ export function ChangeFeed({ state, changes, prefix }: { state: WatchState; chan
         {changes.map((change) => (
           <li key={`${change.revision} ${change.key}`}>
             <span class="faint small">{count(change.revision)}</span>
-            <a class="cut" href={href('data', toRoute(prefix), toRoute(change.key))}><KeyName name={change.key} /></a>
+            <a class="cut" href={linkTo(change.key)}><KeyName name={change.key} /></a>
             <span class="cut soft">{change.isDelete ? <b>deleted</b> : glimpse(bytesOf(fromBase64(change.value.slice(0, glimpsed))), 100)}</span>
           </li>
         ))}

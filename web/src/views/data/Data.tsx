@@ -5,12 +5,14 @@ import { rootUrl } from '../../node';
 import { go, href } from '../../route';
 import { connection } from '../../stream';
 import { Button, Dialog, Empty } from '../../ui/parts';
-import { fromRoute, keyOfText, toRoute, type Key } from './bytes';
+import { useLoaded } from '../../ui/reader';
+import { covers, useWritableRanges } from './access';
+import { parseAddress, partsOf, type Search } from './address';
+import { nameOf, textOf, toRoute, type Key } from './bytes';
 import { rowKeyOf, withChange, type Change } from './changes';
 import { ChangeFeed, glimpsed } from './ChangeFeed';
 import './data.css';
 import { Editor } from './Editor';
-import type { Search } from './Filter';
 import { KeyPanel } from './KeyPanel';
 import { ListPanel, Way } from './ListPanel';
 import { list, type Listing, type Place } from './store';
@@ -22,21 +24,30 @@ export const isCreating = signal(false);
 
 /** `#/data/PREFIX` lists what begins with it, `#/data/PREFIX/KEY` shows a key beside that. */
 export function Data({ rest }: { rest: string[] }) {
-  const prefix = fromRoute(rest[0] ?? '');
-  const selected = rest[1] === undefined ? null : fromRoute(rest[1]);
+  const address = parseAddress(rest);
+  const { prefix, selected, search } = address;
+  const writable = useWritableRanges();
+  const mayCreate = Boolean(writable?.length);
   const [hasFolders, setFolders] = useState(true);
   const [isWatching, setWatching] = useState(false);
   const setCreating = (isOpen: boolean) => { isCreating.value = isOpen; };
   useEffect(() => () => setCreating(false), []);
-  const [search, setSearch] = useSearch(prefix);
+  /** A key that is created while its panel is open must be read again. */
+  const [creations, setCreations] = useState(0);
   const pages = usePages(prefix, hasFolders, search);
   const view = useListing(pages.place);
   const watch = useWatch(isWatching && connection.value.is !== 'asleep', pages.place, view, selected);
-  const open = (key: Key) => go('data', [toRoute(prefix), toRoute(key)]);
-  const close = () => go('data', prefix ? [toRoute(prefix)] : []);
+  const open = (key: Key | null) => go('data', partsOf({ ...address, selected: key }));
+  const linkTo = (key: Key) => href('data', ...partsOf({ ...address, selected: key }));
+  const created = (key: Key) => {
+    setCreating(false);
+    setCreations((before) => before + 1);
+    view.look();
+    open(key);
+  };
   useKeys('Data', [
     { key: '/', text: 'Find keys', run: () => document.getElementById('data-filter')?.focus() },
-    { key: 'n', text: 'New key', run: () => setCreating(true) },
+    { key: 'n', text: 'New key', run: () => setCreating(mayCreate) },
     { key: 'w', text: 'Start or stop watching', run: () => setWatching(!isWatching) },
     { key: 'Backspace', text: 'Up one folder', run: () => { location.hash = href('data', toRoute(above(prefix))); } },
   ]);
@@ -46,29 +57,40 @@ export function Data({ rest }: { rest: string[] }) {
         <Way prefix={prefix} />
         <span class="push" />
         <Button pressed={isWatching} icon="eye" onClick={() => setWatching(!isWatching)}>{isWatching ? watchWords[watch.state.is] : 'Watch'}</Button>
-        <Button look="main" icon="plus" onClick={() => setCreating(true)}>New key</Button>
+        {writable?.length !== 0 && <Button look="main" icon="plus" disabled={!mayCreate} onClick={() => setCreating(true)}>New key</Button>}
       </div>
       <ListPanel
-        prefix={prefix} hasFolders={hasFolders} {...view} selected={selected} lit={watch.lit} page={pages.number}
-        search={search} onSearch={setSearch} onPrefix={(next) => go('data', next ? [toRoute(next)] : [], true)}
+        {...address} hasFolders={hasFolders} {...view} lit={watch.lit} page={pages.number}
+        linkTo={linkTo} onFind={(found) => go('data', partsOf({ ...found, selected }), true)}
         onFolders={setFolders} onLook={view.look}
         onNext={() => pages.forward(view.listing?.next ?? null)} onBack={pages.back}
       />
       {selected !== null
-        ? <KeyPanel key={selected} name={selected} news={watch.newest.get(selected) ?? null} onClose={close} onWritten={view.look} />
+        ? (
+          <KeyPanel
+            key={`${creations} ${selected}`} name={selected} news={watch.newest.get(selected) ?? null} mayWrite={writable && covers(writable, selected)}
+            onClose={() => open(null)} onWritten={view.look}
+          />
+        )
         : isWatching
-          ? <ChangeFeed state={watch.state} changes={watch.feed} prefix={prefix} />
+          ? <ChangeFeed state={watch.state} changes={watch.feed} prefix={prefix} linkTo={linkTo} />
           : (
             <section class="panel key-panel none">
               <Empty title="Choose a key"><p>Its value and history appear here. Watch shows changes as they happen.</p></Empty>
             </section>
           )}
-      {isCreating.value && (
-        <Dialog title="New key" onClose={() => setCreating(false)}>
-          <Editor found={null} prefix={prefix} onCancel={() => setCreating(false)} onSaved={(key) => { setCreating(false); view.look(); open(key); }} />
-        </Dialog>
-      )}
+      {isCreating.value && <NewKey prefix={prefix} onClose={() => setCreating(false)} onSaved={created} />}
     </div>
+  );
+}
+
+function NewKey({ prefix, onClose, onSaved }: { prefix: Key; onClose: () => void; onSaved: (key: Key) => void }) {
+  const [isUnsaved, setUnsaved] = useState(false);
+  const [firstPrefix] = useState(prefix);
+  return (
+    <Dialog title="New key" isUnsaved={isUnsaved} onClose={onClose}>
+      <Editor begun={null} prefix={firstPrefix} onUnsaved={setUnsaved} onCancel={onClose} onSaved={onSaved} />
+    </Dialog>
   );
 }
 
@@ -78,18 +100,10 @@ function above(prefix: Key): Key {
   return prefix.slice(0, prefix.slice(0, -1).lastIndexOf('/') + 1);
 }
 
-/** A search ends when its folder is left. */
-function useSearch(prefix: Key): [Search | null, (search: Search | null) => void] {
-  const [search, setSearch] = useState<Search | null>(null);
-  const isCurrent = search?.folder === prefix;
-  useEffect(() => { if (!isCurrent) setSearch(null); }, [prefix]);
-  return [isCurrent ? search : null, setSearch];
-}
-
 /** Where the page begins that is shown, and where those before it began. */
 function usePages(prefix: Key, wantsFolders: boolean, search: Search | null) {
-  const contains = search?.mode === 'contains' ? search.text : '';
-  const first = search?.mode === 'jump' ? prefix + keyOfText(search.text) : prefix;
+  const contains = search?.mode === 'contains' ? textOf(search.text) ?? nameOf(search.text) : '';
+  const first = search?.mode === 'jump' ? prefix + search.text : prefix;
   const hasFolders = wantsFolders && !contains;
   const [starts, setStarts] = useState<{ of: string; from: Key[] }>({ of: '', from: [] });
   const of = JSON.stringify([hasFolders, prefix, first, contains]);
@@ -113,33 +127,21 @@ interface View {
 }
 
 function useListing(place: Place): View {
-  const [shown, setShown] = useState<{ place: Place; listing: Listing } | null>(null);
-  const [trouble, setTrouble] = useState<Trouble | null>(null);
-  const [isLoading, setLoading] = useState(true);
-  const [asked, ask] = useState(0);
+  const [turn, setTurn] = useState(0);
   /** Changes that arrive while a request is in flight may be newer than its response. */
   const missed = useRef<((listing: Listing) => Listing)[] | null>(null);
-  useEffect(() => {
-    const stop = new AbortController();
+  const { found, error, isLoading } = useLoaded(async (signal) => {
     const changes: NonNullable<typeof missed.current> = missed.current = [];
-    setLoading(true);
-    list(place, stop.signal).finally(() => { if (!stop.signal.aborted) missed.current = null; }).then((listing) => {
-      setShown({ place, listing: changes.reduce((changed, with_) => with_(changed), listing) });
-      setTrouble(null);
-      setLoading(false);
-    }, (error: unknown) => {
-      if (stop.signal.aborted) return;
-      setTrouble(troubleOf(error, false));
-      setLoading(false);
-    });
-    return () => stop.abort();
-  }, [place, asked, rootUrl.value]);
-  // Until the next page is there the one before it stays, so that nothing jumps.
+    const listing = await list(place, signal).finally(() => { if (missed.current === changes) missed.current = null; });
+    return changes.reduce((changed, with_) => with_(changed), listing);
+  }, [place], turn);
+  const [watched, setWatched] = useState<{ of: Listing; listing: Listing } | null>(null);
   return {
-    listing: shown?.listing ?? null, trouble, isLoading, look: () => ask((count) => count + 1),
+    listing: watched && watched.of === found ? watched.listing : found ?? null,
+    trouble: error ? troubleOf(error, false) : null, isLoading, look: () => setTurn((before) => before + 1),
     change: (with_) => {
       missed.current?.push(with_);
-      setShown((now) => now && now.place === place ? { place, listing: with_(now.listing) } : now);
+      if (found) setWatched((now) => ({ of: found, listing: with_(now?.of === found ? now.listing : found) }));
     },
   };
 }
@@ -155,10 +157,9 @@ function useWatch(isOn: boolean, place: Place, view: View, selected: Key | null)
   const now = useRef({ place, view, selected });
   now.current = { place, view, selected };
   const { prefix } = place;
-  const isReady = view.listing !== null;
   useEffect(() => {
     setSeen({ feed: [], lit: new Map(), newest: new Map() });
-    if (!isOn || !isReady) return;
+    if (!isOn) return;
     let waiting: Change[] = [];
     let timer = 0;
     const draw = () => {
@@ -187,6 +188,6 @@ function useWatch(isOn: boolean, place: Place, view: View, selected: Key | null)
       },
     });
     return () => { stop(); clearTimeout(timer); };
-  }, [isOn, prefix, isReady, rootUrl.value]);
+  }, [isOn, prefix, rootUrl.value]);
   return { state, ...seen };
 }

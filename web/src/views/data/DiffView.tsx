@@ -12,11 +12,16 @@ const words = { same: '', gone: 'removed: ', new: 'added: ' } as const;
 
 /** What makes one value of another, line by line. */
 export function DiffView({ before, after, label }: { before: Uint8Array; after: Uint8Array; label: string }) {
-  const lines = useMemo(() => withoutMiddle(diffLines(...comparable(before, after))), [before, after]);
+  const { lines, isOnlySpace } = useMemo(() => {
+    const texts = comparable(before, after);
+    const [first, second] = texts.map((text) => text.join('').replace(/\s+/g, ''));
+    return { lines: withoutMiddle(diffLines(...texts)), isOnlySpace: first === second };
+  }, [before, after]);
   const [shown, setShown] = useState(linesShown);
   if (!lines.some((line) => typeof line !== 'number' && line.kind !== 'same')) return <p class="faint">There are no differences.</p>;
   return (
     <div class="diff" tabIndex={0} role="region" aria-label={label}>
+      {isOnlySpace && <div class="skipped">Only spaces or line ends differ.</div>}
       {lines.slice(0, shown).map((line, index) => typeof line === 'number'
         ? <div class="skipped" key={index}>{count(line)} unchanged lines</div>
         : <Line key={index} line={line} />)}

@@ -1,10 +1,13 @@
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useAction } from '../../ui/action';
 import { Button, Field } from '../../ui/parts';
 import { say } from '../../ui/toast';
-import { fromHex, keyOf, keyOfText, nameOf, size, textOf, type Key } from './bytes';
+import { confirmedDiscard, createDrafts, useUnsaved } from '../../ui/unsaved';
+import { nameOf, size, type Key } from './bytes';
 import { Conflict } from './Conflict';
-import { bytesOfWriting, turned, writingOf, type Writing } from './edit';
-import { write, type Entry, type Found } from './store';
+import { bytesOfWriting, keyOfName, nameOfKey, turned, writingOf, type Writing } from './edit';
+import { KeyField } from './KeyField';
+import { isEqual, write, type Entry, type Found } from './store';
 import { troubleOf, type Trouble } from './trouble';
 import { TroubleNote } from './TroubleNote';
 import { indentJson, jsonMistake, readable } from './value';
@@ -16,96 +19,112 @@ const comfortable = 262_144;
 
 interface Draft {
   /** With which it was begun. */
-  entry: Entry;
+  begun: Found;
   base: Found | null;
   writing: Writing;
+  file: { name: string; bytes: Uint8Array<ArrayBuffer> } | null;
 }
 
 /** What was begun and not saved, for whoever comes back to it while the page is open. */
-const drafts = new Map<Key, Draft>();
+const drafts = createDrafts<Draft>();
 const draftsMax = 20;
 
-export function hasDraft(key: Key): boolean {
-  return drafts.has(key);
+/** The version with which an unsaved edit of the key was begun, if there is one. */
+export function begunEdit(key: Key): Found | null {
+  return drafts.get(key)?.begun ?? null;
 }
 
 export interface EditorProps {
-  /** The key as it is now, whatever became of it since editing began. Null makes a new key. */
-  found: Found | null;
+  /** The key as it was when editing began. Null makes a new key. */
+  begun: Found | null;
+  /** The key as it is now, if that is known. */
+  found?: Found | null;
   /** The key; a new one begins with it. */
   prefix: Key;
   onSaved: (key: Key) => void;
   onCancel: () => void;
+  onUnsaved?: (isUnsaved: boolean) => void;
 }
 
-export function Editor({ found, prefix, onSaved, onCancel }: EditorProps) {
-  const draft = found && drafts.get(prefix);
-  const [entry] = useState(draft?.entry ?? found?.entry ?? null);
-  /** What the person has seen, and writes over. */
-  const [base, setBase] = useState(draft?.base ?? found);
+export function Editor({ begun, found, prefix, onSaved, onCancel, onUnsaved }: EditorProps) {
+  const draft = begun && drafts.get(prefix);
+  const entry = begun?.entry ?? null;
+  /** What the person has seen, and writes over. A new key has none, because its name can change. */
+  const [base, setBase] = useState(draft?.base ?? begun);
   const [writing, setWriting] = useState<Writing>(() => draft?.writing ?? writingOf(entry?.value ?? new Uint8Array()));
-  const [file, setFile] = useState<{ name: string; bytes: Uint8Array<ArrayBuffer> } | null>(null);
-  const [name, setName] = useState(() => ({ text: textOf(prefix) ?? '', isHex: false }));
-  const [isBusy, setBusy] = useState(false);
-  const [trouble, setTrouble] = useState<Trouble | null>(null);
-  const [conflict, setConflict] = useState<{ theirs: Found; mine: Uint8Array<ArrayBuffer> } | null>(null);
-  const isSafe = useRef(false);
-  useKeptDraft(entry, base, writing, isSafe);
+  const [file, setFile] = useState(draft?.file ?? null);
+  const [name, setName] = useState(() => nameOfKey(prefix));
 
   const key = entry?.key ?? keyOfName(name);
   const value = useMemo(() => file?.bytes ?? bytesOfWriting(writing), [file, writing]);
   const wasJson = useMemo(() => entry !== null && readable(entry.value).forms.includes('json'), [entry]);
+  const isChanged = useMemo(() => value === null || !isEqual(value, entry?.value ?? new Uint8Array()), [value]) || key !== prefix;
   const wrongKey = key === null ? 'Expected pairs of hexadecimal digits.' : key.length > keyBytesMax ? `A key can be at most ${keyBytesMax} bytes; this one has ${key.length}.` : '';
   const wrongValue = value === null ? 'Expected pairs of hexadecimal digits.'
     : value.length > valueBytesMax ? `A value can be at most 1.5 MiB; this one is ${size(value.length)}.` : '';
 
-  const finish = (key: Key, text: string) => {
-    isSafe.current = true;
-    drafts.delete(key);
-    say(text, 'good');
-    onSaved(key);
+  const forget = useKeptDraft(prefix, begun && isChanged ? { begun, base, writing, file } : null, onCancel);
+  useLayoutEffect(() => onUnsaved?.(isChanged), [isChanged]);
+  const { save, isBusy, isSending, trouble, conflict, endConflict } = useSave(forget, onSaved);
+  const cancel = async () => {
+    if (isChanged && !await confirmedDiscard()) return;
+    forget();
+    onCancel();
   };
-  const save = async (over = base?.entry ?? null) => {
-    if (!key || !value || wrongKey || wrongValue) return;
-    setBusy(true);
-    setTrouble(null);
-    try {
-      const written = await write(key, value, over?.modRevision ?? 0, over?.lease);
-      if (written.is === 'written') finish(key, `${nameOf(key, 40)} was saved`);
-      else setConflict({ theirs: written.theirs, mine: value });
-    } catch (error) {
-      setTrouble(troubleOf(error, true));
-    } finally {
-      setBusy(false);
-    }
-  };
+  const submit = () => { if (key && value && !wrongKey && !wrongValue) save(key, value, base?.entry ?? null); };
 
-  if (conflict && key) {
+  if (conflict) {
+    const resume = () => { endConflict(); if (begun) setBase(conflict.theirs); };
     return (
       <Conflict
-        {...conflict} wasNew={!base?.entry} isBusy={isBusy}
-        onOver={() => { setConflict(null); setBase(conflict.theirs); void save(conflict.theirs.entry); }}
-        onTake={() => { isSafe.current = true; drafts.delete(key); onSaved(key); }}
-        onEdit={() => { setConflict(null); setBase(conflict.theirs); }}
+        theirs={conflict.theirs} mine={conflict.mine} wasNew={!base?.entry} isBusy={isBusy} onEdit={resume}
+        onOver={() => { resume(); save(conflict.key, conflict.mine, conflict.theirs.entry); }}
+        onTake={() => { forget(); onSaved(conflict.key); }}
       />
     );
   }
   return (
-    <form class="editor stack" onSubmit={(event) => { event.preventDefault(); void save(); }}>
+    <form class="editor stack" onSubmit={(event) => { event.preventDefault(); submit(); }}>
       {found && base && <Meanwhile found={found} base={base} />}
-      {!entry && <KeyField name={name} onName={setName} wrong={wrongKey} />}
+      {!entry && <KeyField name={name} onName={setName} wrong={wrongKey} isReadOnly={isSending} />}
       {file
         ? <FileNote name={file.name} bytes={file.bytes} wrong={wrongValue} onDrop={() => setFile(null)} />
-        : <ValueField writing={writing} onWriting={setWriting} wrong={wrongValue} wasJson={wasJson} hasFocus={entry !== null} />}
+        : <ValueField writing={writing} onWriting={setWriting} wrong={wrongValue} wasJson={wasJson} hasFocus={entry !== null} isReadOnly={isSending} />}
       {trouble && <TroubleNote trouble={trouble} />}
       <footer class="row">
-        <Button look="main" type="submit" disabled={isBusy || !key || wrongKey !== '' || wrongValue !== ''}>{entry ? 'Save' : 'Create'}</Button>
-        <Button onClick={() => { isSafe.current = true; if (entry) drafts.delete(entry.key); onCancel(); }}>Cancel</Button>
+        <Button look="main" type="submit" busy={isBusy} disabled={!key || wrongKey !== '' || wrongValue !== ''}>{entry ? 'Save' : 'Create'}</Button>
+        <Button onClick={() => void cancel()}>Cancel</Button>
         <span class="push" />
-        <FileButton onFile={(name, bytes) => setFile({ name, bytes })} />
+        <FileButton isBusy={isSending} onFile={(name, bytes) => setFile({ name, bytes })} />
       </footer>
     </form>
   );
+}
+
+/** Sends a write. If the editor closes before the response, a toast reports the outcome. */
+function useSave(forget: () => void, onSaved: (key: Key) => void) {
+  const action = useAction();
+  const [isSending, setSending] = useState(false);
+  const [trouble, setTrouble] = useState<Trouble | null>(null);
+  const [conflict, setConflict] = useState<{ key: Key; theirs: Found; mine: Uint8Array<ArrayBuffer> } | null>(null);
+  const isOpen = useRef(true);
+  useLayoutEffect(() => () => { isOpen.current = false; }, []);
+  const save = (key: Key, mine: Uint8Array<ArrayBuffer>, over: Entry | null) => void action.run(async () => {
+    setSending(true);
+    setTrouble(null);
+    const written = await write(key, mine, over?.modRevision ?? 0, over?.lease).finally(() => setSending(false));
+    if (written.is === 'written') {
+      forget();
+      say(`${nameOf(key, 40)} was saved`, 'good');
+      if (isOpen.current) onSaved(key);
+    } else if (isOpen.current) setConflict({ key, theirs: written.theirs, mine });
+    else say(`${nameOf(key, 40)} was not saved, because somebody else changed it.`, 'bad');
+  }, (error) => {
+    const found = troubleOf(error, true);
+    if (isOpen.current) setTrouble(found);
+    else say(`Saving ${nameOf(key, 40)}: ${found.title}. ${found.text}`, 'bad');
+  });
+  return { save, isBusy: action.isBusy, isSending, trouble, conflict, endConflict: () => setConflict(null) };
 }
 
 function Meanwhile({ found, base }: { found: Found; base: Found }) {
@@ -113,51 +132,27 @@ function Meanwhile({ found, base }: { found: Found; base: Found }) {
   return <p class="small" role="status">{found.entry ? 'It has changed since you opened it.' : 'It was deleted since you opened it.'}</p>;
 }
 
-/** Going to another key does not lose what was typed. */
-function useKeptDraft(entry: Entry | null, base: Found | null, writing: Writing, isSafe: { current: boolean }): void {
-  const now = useRef({ base, writing });
-  now.current = { base, writing };
-  const first = useRef(writing.text);
-  useEffect(() => () => {
-    if (!entry || isSafe.current || (now.current.writing.text === first.current && !drafts.has(entry.key))) return;
-    drafts.set(entry.key, { entry, ...now.current });
-    if (drafts.size > draftsMax) drafts.delete(drafts.keys().next().value as Key);
-  }, []);
+/** Going to another key does not lose what was entered; without room for the draft, it asks. Returns how to drop the draft. */
+function useKeptDraft(key: Key, draft: Draft | null, discard: () => void): () => void {
+  const own = useRef(draft && drafts.get(key));
+  const hasRoom = drafts.has(key) || drafts.size < draftsMax;
+  // A late response must not drop the draft of an editor that was opened since.
+  const forget = () => { if (drafts.get(key) === own.current) drafts.delete(key); };
+  useUnsaved(draft !== null && !hasRoom, discard);
+  useLayoutEffect(() => {
+    if (!draft || !hasRoom) return forget();
+    own.current = draft;
+    drafts.set(key, draft);
+  }, [draft?.base, draft?.writing, draft?.file]);
+  return forget;
 }
 
-interface Name {
-  text: string;
-  isHex: boolean;
-}
-
-function keyOfName(name: Name): Key | null {
-  if (!name.isHex) return keyOfText(name.text);
-  const bytes = fromHex(name.text);
-  return bytes && keyOf(bytes);
-}
-
-function KeyField({ name, onName, wrong }: { name: Name; onName: (name: Name) => void; wrong: string }) {
-  return (
-    <div class="key-field">
-      <Field label="Key" wrong={wrong} hint="Any text; slashes create folders.">
-        {(field) => (
-          <input
-            {...field} value={name.text} spellcheck={false} autocomplete="off" autocapitalize="off" autofocus
-            onInput={(event) => onName({ ...name, text: event.currentTarget.value })}
-          />
-        )}
-      </Field>
-      <label class="small soft"><input type="checkbox" checked={name.isHex} onChange={(event) => onName({ ...name, isHex: event.currentTarget.checked })} /> in hexadecimal</label>
-    </div>
-  );
-}
-
-function ValueField({ writing, onWriting, wrong, wasJson, hasFocus }: {
-  writing: Writing; onWriting: (writing: Writing) => void; wrong: string; wasJson: boolean; hasFocus: boolean;
+function ValueField({ writing, onWriting, wrong, wasJson, hasFocus, isReadOnly }: {
+  writing: Writing; onWriting: (writing: Writing) => void; wrong: string; wasJson: boolean; hasFocus: boolean; isReadOnly: boolean;
 }) {
   const [isTooLong, setTooLong] = useState(writing.text.length > comfortable);
   const field = useRef<HTMLTextAreaElement>(null);
-  useEffect(() => { if (hasFocus) field.current?.focus(); }, []);
+  useLayoutEffect(() => { if (hasFocus) field.current?.focus(); }, []);
   if (isTooLong) {
     return (
       <div class="trouble calm">
@@ -177,7 +172,7 @@ function ValueField({ writing, onWriting, wrong, wasJson, hasFocus }: {
       <Field label={writing.isHex ? 'Value, in hexadecimal' : 'Value'} wrong={wrong} hint={mistake && `This is no longer valid JSON: ${mistake}`}>
         {(attributes) => (
           <textarea
-            {...attributes} ref={field} rows={14} value={writing.text} spellcheck={false} autocomplete="off" autocapitalize="off"
+            {...attributes} ref={field} rows={14} value={writing.text} readOnly={isReadOnly} spellcheck={false} autocomplete="off" autocapitalize="off"
             onInput={(event) => onWriting({ ...writing, text: event.currentTarget.value })}
           />
         )}
@@ -202,7 +197,7 @@ function FileNote({ name, bytes, wrong, onDrop }: { name: string; bytes: Uint8Ar
   );
 }
 
-function FileButton({ onFile }: { onFile: (name: string, bytes: Uint8Array<ArrayBuffer>) => void }) {
+function FileButton({ isBusy, onFile }: { isBusy: boolean; onFile: (name: string, bytes: Uint8Array<ArrayBuffer>) => void }) {
   const input = useRef<HTMLInputElement>(null);
   const take = async (file: File | undefined) => {
     if (!file) return;
@@ -213,7 +208,7 @@ function FileButton({ onFile }: { onFile: (name: string, bytes: Uint8Array<Array
   return (
     <>
       <input ref={input} type="file" hidden onChange={(event) => { void take(event.currentTarget.files?.[0]); event.currentTarget.value = ''; }} />
-      <Button look="quiet" icon="open" onClick={() => input.current?.click()}>From a file</Button>
+      <Button look="quiet" icon="open" busy={isBusy} onClick={() => input.current?.click()}>From a file</Button>
     </>
   );
 }

@@ -28,7 +28,7 @@ async function readAt(key: string, revision: number, signal: AbortSignal) {
 type Compare = 'change' | 'now' | 'value';
 
 export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
-  entry: Entry; isBusy: boolean; isDeleted?: boolean; onRevert: (to: Entry) => void;
+  entry: Entry; isBusy: boolean; isDeleted?: boolean; onRevert?: (to: Entry) => void;
 }) {
   const { versions, ending, trouble, isLoading, more } = useHistory(entry);
   const [chosen, choose] = useState(entry.modRevision);
@@ -53,7 +53,7 @@ export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
         </ol>
         <div class="ending small faint">
           {trouble ? <TroubleNote trouble={trouble}><Button onClick={more}>Try again</Button></TroubleNote>
-            : ending.is === 'open' ? <Button disabled={isLoading} onClick={more}>{isLoading ? 'Loading history…' : 'Older versions'}</Button>
+            : ending.is === 'open' ? <Button busy={isLoading} onClick={more}>{isLoading ? 'Loading history…' : 'Older versions'}</Button>
               : <p>{endingWords(ending)}</p>}
         </div>
       </div>
@@ -62,7 +62,7 @@ export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
           <h3>{isNow ? `Now: revision ${count(shown.modRevision)}` : `Revision ${count(shown.modRevision)}`}</h3>
           <span class="faint small">version {count(shown.version)} · {size(shown.value.length)}</span>
           <span class="push" />
-          {!isNow && <Button icon="undo" disabled={isBusy} onClick={() => onRevert(shown)}>Revert to this</Button>}
+          {!isNow && onRevert && <Button icon="undo" busy={isBusy} onClick={() => onRevert(shown)}>Revert to this</Button>}
         </div>
         <Tabs
           label="Comparison" value={compare} onChange={setCompare}

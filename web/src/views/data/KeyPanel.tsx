@@ -1,11 +1,14 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { useKeys } from '../../keys';
 import { count, duration } from '../../recording/words';
-import { Button, Dialog, Tabs } from '../../ui/parts';
+import { useAction } from '../../ui/action';
+import { confirmed, type Question } from '../../ui/confirm';
+import { Badge, Button, Tabs } from '../../ui/parts';
+import { useLoaded } from '../../ui/reader';
 import { say } from '../../ui/toast';
 import { nameOf, size, textOf, type Key } from './bytes';
 import type { Change } from './changes';
-import { Editor, hasDraft } from './Editor';
+import { begunEdit, Editor } from './Editor';
 import { HistoryView } from './HistoryView';
 import { KeyName } from './KeyName';
 import { leaseLeft, read, remove, write, type Entry, type Found } from './store';
@@ -13,54 +16,52 @@ import { troubleOf, type Trouble } from './trouble';
 import { TroubleNote } from './TroubleNote';
 import { glimpse } from './value';
 import { ValueView } from './ValueView';
-import { entryOf, lastLife, type Life } from './watch';
+import { entryOf, lastLife } from './watch';
 
 export interface KeyPanelProps {
   name: Key;
   /** The newest change of this key that a watch told of. */
   news: Change | null;
+  /** Null while the user's permissions load. */
+  mayWrite: boolean | null;
   onClose: () => void;
   /** Something was written here; the list should refresh. */
   onWritten: () => void;
 }
 
-export function KeyPanel({ name, news, onClose, onWritten }: KeyPanelProps) {
-  const { found, trouble, look } = useKey(name, news);
+export function KeyPanel({ name, news, mayWrite, onClose, onWritten }: KeyPanelProps) {
+  const { found, trouble, look, lookAfterWrite } = useKey(name, news);
   const [tab, setTab] = useState<'value' | 'history'>('value');
-  const [isEditing, setEditing] = useState(() => hasDraft(name));
-  const [isDeleting, setDeleting] = useState(false);
-  const [isBusy, setBusy] = useState(false);
+  const [begun, setBegun] = useState(() => begunEdit(name));
+  const action = useAction();
   const [failure, setFailure] = useState<Trouble | null>(null);
   const entry = found?.entry ?? null;
-  const written = () => { look(); onWritten(); };
+  const written = () => { lookAfterWrite(); onWritten(); };
 
-  const act = async (work: () => Promise<void>) => {
-    setBusy(true);
+  const act = (work: () => Promise<void>) => action.run(() => {
     setFailure(null);
-    try {
-      await work();
-    } catch (error) {
-      setFailure(troubleOf(error, true));
-    } finally {
-      setBusy(false);
-      written();
-    }
-  };
-  const revert = (to: Entry) => act(async () => {
+    return work().finally(written);
+  }, (error) => setFailure(troubleOf(error, true)));
+  const revert = (to: Entry) => void act(async () => {
     const result = await write(name, to.value, entry?.modRevision ?? 0, entry?.lease);
     if (result.is === 'written') say(`${nameOf(name, 40)} was reverted to revision ${count(to.modRevision)}`, 'good');
     else say('The key has changed since you loaded it, so it was not reverted. Refresh and try again.', 'bad');
   });
-  const drop = (seen: Entry) => act(async () => {
-    setDeleting(false);
-    if (await remove(name, seen.modRevision)) say(`${nameOf(name, 40)} was deleted`, 'good');
-    else say('The key has changed since you loaded it, so it was not deleted. Refresh and try again.', 'bad');
-  });
+  const onRevert = mayWrite ? revert : undefined;
+  const isChangeable = entry !== null && mayWrite && !begun;
+  const drop = async () => {
+    if (!isChangeable || action.isBusy || !await confirmed(deletionOf(entry))) return;
+    await act(async () => {
+      if (await remove(name, entry.modRevision)) say(`${nameOf(name, 40)} was deleted`, 'good');
+      else say('The key has changed since you loaded it, so it was not deleted. Refresh and try again.', 'bad');
+    });
+  };
+  const edit = () => { if (isChangeable) setBegun(found); };
 
   useKeys('A key', [
-    { key: 'e', text: 'Edit', run: () => { if (entry) setEditing(true); } },
+    { key: 'e', text: 'Edit', run: edit },
     { key: 'h', text: 'Value or history', run: () => setTab(tab === 'value' ? 'history' : 'value') },
-    { key: 'Delete', text: 'Delete', run: () => { if (entry) setDeleting(true); } },
+    { key: 'Delete', text: 'Delete', run: () => void drop() },
     { key: 'Escape', text: 'Close', run: onClose },
   ]);
   return (
@@ -74,54 +75,55 @@ export function KeyPanel({ name, news, onClose, onWritten }: KeyPanelProps) {
       {entry && <Facts entry={entry} isFresh={news?.revision === entry.modRevision} />}
       {trouble && <TroubleNote trouble={trouble}><Button onClick={look}>Refresh</Button></TroubleNote>}
       {failure && <TroubleNote trouble={failure}><Button onClick={() => { setFailure(null); look(); }}>Refresh</Button></TroubleNote>}
-      {!found ? !trouble && <p class="faint">Reading…</p> : isEditing ? (
-        <Editor found={found} prefix={name} onCancel={() => setEditing(false)} onSaved={() => { setEditing(false); written(); }} />
-      ) : !entry ? <Missing found={found} name={name} isBusy={isBusy} onRevert={(to) => { void revert(to); }} /> : (
+      {begun ? (
+        <Editor begun={begun} found={found} prefix={name} onCancel={() => setBegun(null)} onSaved={() => { setBegun(null); written(); }} />
+      ) : !found ? !trouble && <p class="faint">Reading…</p> : !entry ? <Missing found={found} name={name} isBusy={action.isBusy} onRevert={onRevert} /> : (
         <>
           <div class="key-actions">
             <Tabs label="Key details" tabs={[{ value: 'value', text: 'Value' }, { value: 'history', text: 'History' }]} value={tab} onChange={setTab} />
             <div class="row">
-              <Button icon="edit" onClick={() => setEditing(true)}>Edit</Button>
+              {mayWrite === false ? <Badge>read-only</Badge> : <Button icon="edit" disabled={!mayWrite} onClick={edit}>Edit</Button>}
               <Button look="quiet" icon="save" label="Download the value" onClick={() => download(entry)} />
-              <Button look="quiet" icon="trash" label="Delete (Del)" onClick={() => setDeleting(true)} />
+              {mayWrite !== false && <Button look="quiet" icon="trash" label="Delete (Del)" disabled={!mayWrite} busy={action.isBusy} onClick={() => void drop()} />}
             </div>
           </div>
-          {tab === 'value' ? <ValueView value={entry.value} /> : <HistoryView entry={entry} isBusy={isBusy} onRevert={(to) => { void revert(to); }} />}
+          {tab === 'value' ? <ValueView value={entry.value} /> : <HistoryView entry={entry} isBusy={action.isBusy} onRevert={onRevert} />}
         </>
-      )}
-      {isDeleting && entry && (
-        <Dialog
-          title="Delete this key?" onClose={() => setDeleting(false)} onSubmit={() => { void drop(entry); }}
-          actions={<><Button onClick={() => setDeleting(false)}>Keep it</Button><Button look="danger" type="submit" disabled={isBusy}>Delete</Button></>}
-        >
-          <p><KeyName name={name} /></p>
-          <p class="code cut soft">{glimpse(entry.value, 100)}</p>
-          <p class="soft">
-            {entry.version === 1 ? 'It has one version.' : `It has had ${count(entry.version)} versions.`} Until they are compacted, they can be read at
-            their revisions; the newest is {count(entry.modRevision)}.
-          </p>
-        </Dialog>
       )}
     </section>
   );
 }
 
+function deletionOf(entry: Entry): Question {
+  return {
+    title: 'Delete this key?', yes: 'Delete', no: 'Keep it',
+    text: (
+      <>
+        <p><KeyName name={entry.key} /></p>
+        <p class="code cut soft">{glimpse(entry.value, 100)}</p>
+        <p class="soft">
+          {entry.version === 1 ? 'It has one version.' : `It has had ${count(entry.version)} versions.`} Until they are compacted, they can be read at
+          their revisions; the newest is {count(entry.modRevision)}.
+        </p>
+      </>
+    ),
+  };
+}
+
+/** The key as it was read, or as a watch has reported it since. Nothing is found after a failed read, or between a write and its read. */
 function useKey(name: Key, news: Change | null) {
-  const [found, setFound] = useState<Found | null>(null);
-  const [trouble, setTrouble] = useState<Trouble | null>(null);
-  const [asked, ask] = useState(0);
-  useEffect(() => {
-    const stop = new AbortController();
-    read(name, 0, stop.signal).then((now) => {
-      setFound((before) => before?.entry && now.entry && before.entry.modRevision >= now.entry.modRevision ? before : now);
-      setTrouble(null);
-    }, (error: unknown) => { if (!stop.signal.aborted) setTrouble(troubleOf(error, false)); });
-    return () => stop.abort();
-  }, [name, asked]);
-  useEffect(() => {
-    if (news) setFound((before) => before && before.revision >= news.revision ? before : foundOf(news));
-  }, [news]);
-  return { found, trouble, look: () => ask(asked + 1) };
+  const [turn, setTurn] = useState(0);
+  const [writes, setWrites] = useState(0);
+  const { found: loaded, error } = useLoaded((signal) => read(name, 0, signal), [name, writes], turn);
+  const lastNews = useRef(news);
+  lastNews.current = news ?? lastNews.current;
+  const told = useMemo(() => lastNews.current && foundOf(lastNews.current), [lastNews.current]);
+  return {
+    found: !loaded ? null : told && told.revision > loaded.revision ? told : loaded,
+    trouble: error ? troubleOf(error, false) : null,
+    look: () => setTurn((before) => before + 1),
+    lookAfterWrite: () => setWrites((before) => before + 1),
+  };
 }
 
 function foundOf(change: Change): Found {
@@ -135,7 +137,7 @@ function Facts({ entry, isFresh }: { entry: Entry; isFresh: boolean }) {
       <span key={entry.modRevision} class={isFresh ? 'lit' : ''}>written at revision <b>{count(entry.modRevision)}</b></span>
       <span>version {count(entry.version)}</span>
       {entry.version > 1 && <span>created at {count(entry.createRevision)}</span>}
-      {entry.lease !== '0' && <Lease lease={entry.lease} />}
+      {entry.lease !== '0' && <Lease key={entry.lease} lease={entry.lease} />}
     </p>
   );
 }
@@ -145,7 +147,7 @@ function Lease({ lease }: { lease: string }) {
   useEffect(() => {
     const stop = new AbortController();
     const look = () => leaseLeft(lease, stop.signal).then(
-      (now) => setText(now ? `ends in ${duration(now.left * 1000)} unless its lease is renewed` : 'its lease has expired'), () => {});
+      (now) => setText(now ? `ends in ${duration(now.left * 1000)} unless its lease is renewed` : 'its lease has expired'), () => setText('has a lease'));
     void look();
     const timer = setInterval(look, 5000);
     return () => { stop.abort(); clearInterval(timer); };
@@ -153,15 +155,10 @@ function Lease({ lease }: { lease: string }) {
   return <span class="lease" title={`Lease ${BigInt(lease).toString(16)}`}>{text}</span>;
 }
 
-function Missing({ found, name, isBusy, onRevert }: { found: Found; name: Key; isBusy: boolean; onRevert: (to: Entry) => void }) {
+function Missing({ found, name, isBusy, onRevert }: { found: Found; name: Key; isBusy: boolean; onRevert?: (to: Entry) => void }) {
   const [showsHistory, showHistory] = useState(false);
-  const [life, setLife] = useState<Life | null | undefined>(undefined);
-  const [trouble, setTrouble] = useState<Trouble | null>(null);
-  useEffect(() => {
-    const stop = new AbortController();
-    lastLife(name, stop.signal).then(setLife, (error: unknown) => { if (!stop.signal.aborted) setTrouble(troubleOf(error, false)); });
-    return () => stop.abort();
-  }, [name, found.revision]);
+  const { found: life, error } = useLoaded((signal) => lastLife(name, signal), [name], found);
+  const trouble = error ? troubleOf(error, false) : null;
   return (
     <>
       <div class="trouble calm">
@@ -179,7 +176,7 @@ function Missing({ found, name, isBusy, onRevert }: { found: Found; name: Key; i
             <h3>Last written at revision {count(life.entry.modRevision)}</h3>
             <span class="push" />
             <Button pressed={showsHistory} onClick={() => showHistory(!showsHistory)}>History</Button>
-            <Button icon="undo" disabled={isBusy} onClick={() => onRevert({ ...life.entry, lease: '0' })}>Recreate it</Button>
+            {onRevert && <Button icon="undo" busy={isBusy} onClick={() => onRevert({ ...life.entry, lease: '0' })}>Recreate it</Button>}
           </div>
           {showsHistory
             ? <HistoryView entry={life.entry} isBusy={isBusy} isDeleted onRevert={onRevert} />

@@ -3,31 +3,29 @@ import { useEffect, useState } from 'preact/hooks';
 import { isAdmin } from '../../auth/session';
 import { count } from '../../recording/words';
 import { href } from '../../route';
+import { ActionButton } from '../../ui/ActionButton';
 import { Icon } from '../../ui/icons';
 import { Button, Empty } from '../../ui/parts';
-import { sayError } from '../../ui/toast';
+import type { Address, Search } from './address';
 import { nameOf, toRoute, type Key } from './bytes';
-import { Filter, type Search } from './Filter';
+import { Filter } from './Filter';
 import { folderKeysMax, stepsOf, type Row } from './folders';
 import { KeyName } from './KeyName';
 import { countKeys, survey, type Listing, type Survey } from './store';
 import { TroubleNote } from './TroubleNote';
 import type { Trouble } from './trouble';
 
-export interface ListPanelProps {
-  prefix: Key;
+export interface ListPanelProps extends Address {
   hasFolders: boolean;
   listing: Listing | null;
   trouble: Trouble | null;
   isLoading: boolean;
-  selected: Key | null;
   /** How often each row has changed before our eyes. */
   lit: ReadonlyMap<Key, number>;
   /** Number of the page, from 1. */
   page: number;
-  search: Search | null;
-  onSearch: (search: Search | null) => void;
-  onPrefix: (prefix: Key) => void;
+  linkTo: (key: Key) => string;
+  onFind: (found: Pick<Address, 'prefix' | 'search'>) => void;
   onFolders: (hasFolders: boolean) => void;
   onNext: () => void;
   onBack: () => void;
@@ -38,10 +36,11 @@ export function ListPanel(props: ListPanelProps) {
   const { prefix, listing, trouble, isLoading, page } = props;
   const folder = stepsOf(prefix).steps.at(-1) ?? '';
   const surveyed = useSurvey(props);
+  const hasNext = listing !== null && listing.next !== null;
   return (
     <section class="panel list-panel" aria-label="Keys" aria-busy={isLoading}>
       <div class="filter">
-        <Filter key={folder} prefix={prefix} folder={folder} onPrefix={props.onPrefix} onSearch={props.onSearch} />
+        <Filter address={props} folder={folder} onFind={props.onFind} />
         <Button look="quiet" pressed={props.hasFolders} label="Group keys into folders at their slashes" icon="folder" onClick={() => props.onFolders(!props.hasFolders)} />
         <Button look="quiet" icon="refresh" label="Refresh" onClick={props.onLook} />
       </div>
@@ -54,19 +53,17 @@ export function ListPanel(props: ListPanelProps) {
       )}
       {listing && (listing.rows.length > 0 ? <Rows {...props} listing={listing} folder={folder} /> : <Nothing prefix={prefix} search={props.search} listing={listing} />)}
       {!listing && !trouble && <p class="faint">Reading…</p>}
-      {listing && (
-        <footer>
-          <Total key={`${listing.told ?? listing.revision} ${prefix}`} listing={listing} prefix={prefix} surveyed={surveyed} />
-          <span class="push" />
-          {(page > 1 || listing.next !== null) && (
-            <>
-              <span class="small soft">Page {count(page)}</span>
-              <Button look="quiet" icon="back" label="Previous page" disabled={page === 1} onClick={props.onBack} />
-              <Button look="quiet" icon="forward" label="Next page" disabled={listing.next === null} onClick={props.onNext} />
-            </>
-          )}
-        </footer>
-      )}
+      <footer>
+        {listing && <Total key={`${listing.told ?? listing.revision} ${prefix}`} listing={listing} prefix={prefix} surveyed={surveyed} />}
+        <span class="push" />
+        {(page > 1 || hasNext) && (
+          <>
+            <span class="small soft">Page {count(page)}</span>
+            <Button look="quiet" icon="back" label="Previous page" disabled={page === 1} onClick={props.onBack} />
+            <Button look="quiet" icon="forward" label="Next page" busy={!listing} disabled={listing?.next === null} onClick={props.onNext} />
+          </>
+        )}
+      </footer>
     </section>
   );
 }
@@ -97,7 +94,7 @@ function Total({ listing, prefix, surveyed }: { listing: Listing; prefix: Key; s
   return (
     <>
       <span class="small soft">{isPartial && 'At least '}{keys(total ?? listing.count)} at revision {count(revision)}</span>
-      {isPartial && <Button look="quiet" onClick={() => void countKeys(prefix, revision).then(setTotal, sayError)}>Count</Button>}
+      {isPartial && <ActionButton look="quiet" run={() => countKeys(prefix, revision).then(setTotal)}>Count</ActionButton>}
     </>
   );
 }
@@ -138,7 +135,7 @@ function move(event: TargetedKeyboardEvent<HTMLElement>): void {
   event.preventDefault();
 }
 
-function Rows({ listing, prefix, folder, selected, lit }: ListPanelProps & { listing: Listing; folder: Key }) {
+function Rows({ listing, folder, selected, lit, linkTo }: ListPanelProps & { listing: Listing; folder: Key }) {
   const [focused, setFocused] = useState<Key | null>(null);
   const stop = listing.rows.find((row) => row.key === (focused ?? selected))?.key ?? listing.rows[0]?.key;
   return (
@@ -148,7 +145,7 @@ function Rows({ listing, prefix, folder, selected, lit }: ListPanelProps & { lis
         {listing.rows.map((row) => (
           <li key={row.key} class={lit.has(row.key) ? 'changed' : ''}>
             <a
-              href={row.kind === 'folder' ? href('data', toRoute(row.key)) : href('data', toRoute(prefix), toRoute(row.key))}
+              href={row.kind === 'folder' ? href('data', toRoute(row.key)) : linkTo(row.key)}
               aria-current={row.key === selected ? 'true' : undefined} tabIndex={row.key === stop ? 0 : -1} onFocus={() => setFocused(row.key)}
             >
               {lit.has(row.key) && <span key={lit.get(row.key)} class="flash" />}
@@ -188,7 +185,7 @@ function Nothing({ prefix, search, listing }: { prefix: Key; search: Search | nu
   if (listing.searched !== undefined) {
     return <Empty title={listing.next === null ? 'No matching keys' : 'No matches so far'}>{listing.next !== null && <p>The next page continues the search.</p>}</Empty>;
   }
-  if (search?.text) return <Empty title="No keys from here on"><p class="cut"><bdi>{search.text}</bdi></p></Empty>;
+  if (search?.text) return <Empty title="No keys from here on"><p class="cut"><KeyName name={search.text} /></p></Empty>;
   if (!isAdmin.value) return <Empty title="No readable keys here"><p>Only keys that <a href={href('users')}>your roles</a> can read are listed.</p></Empty>;
   return (
     <Empty title={prefix ? 'No keys with this prefix' : 'The store is empty'}>

@@ -1,4 +1,4 @@
-import { fromHex, toHex } from './bytes';
+import { bytesOf, fromHex, keyOf, keyOfText, textOf, toHex, type Key } from './bytes';
 import { readable } from './value';
 
 /** How a value is written down in a text field, so that exactly the bytes come back that went in. */
@@ -32,4 +32,35 @@ export function turned(writing: Writing): Writing | null {
   if (!writing.isHex) return { text: toHex(bytes), isHex: true, lineEnd: '\n' };
   const text = writingOf(bytes);
   return text.isHex && bytes.length > 0 ? null : text;
+}
+
+/** How a key is written down in a one-line field. */
+export interface Name {
+  text: string;
+  isHex: boolean;
+}
+
+/** As text, unless it is none or has control characters, which a one-line field drops or hides. */
+export function nameOfKey(key: Key): Name {
+  const text = textOf(key);
+  return text === null || /\p{Cc}/u.test(text) ? hexName(key) : { text, isHex: false };
+}
+
+/** Null when it should be hexadecimal digits and is not. */
+export function keyOfName(name: Name): Key | null {
+  if (!name.isHex) return keyOfText(name.text);
+  const bytes = fromHex(name.text);
+  return bytes && keyOf(bytes);
+}
+
+/** The same key, written down the other way; null if that is impossible. */
+export function turnedName(name: Name): Name | null {
+  const key = keyOfName(name);
+  if (key === null) return null;
+  const other = name.isHex ? nameOfKey(key) : hexName(key);
+  return other.isHex === name.isHex ? null : other;
+}
+
+function hexName(key: Key): Name {
+  return { text: toHex(bytesOf(key)).replaceAll('\n', ' '), isHex: true };
 }

@@ -6,7 +6,7 @@ export interface KeyRow {
   createRevision: number;
   modRevision: number;
   version: number;
-  /** 0 without one. */
+  /** In decimal, as etcd's API takes it; 0 without one. */
   lease: string;
 }
 
@@ -23,13 +23,14 @@ export const folderKeysMax = 1000;
 
 /** What `/v1/kv?delimiter=/` answers: keys, and folders for all that share their next part up to a slash. */
 export type LevelItem =
-  | { key: string; keyEncoding: string; createRevision: number; modRevision: number; version: number; lease?: number }
+  | { key: string; keyEncoding: string; createRevision: number; modRevision: number; version: number; lease?: string }
   | { folder: string; folderEncoding: string; count: number };
 
 export function levelRow(item: LevelItem): Row {
   if ('folder' in item) return { kind: 'folder', key: keyIn(item.folder, item.folderEncoding), count: item.count };
-  const { createRevision, modRevision, version, lease } = item;
-  return { kind: 'key', key: keyIn(item.key, item.keyEncoding), createRevision, modRevision, version, lease: String(lease ?? 0) };
+  const { createRevision, modRevision, version } = item;
+  const lease = String(BigInt.asIntN(64, BigInt(`0x${item.lease ?? 0}`)));
+  return { kind: 'key', key: keyIn(item.key, item.keyEncoding), createRevision, modRevision, version, lease };
 }
 
 function keyIn(text: string, encoding: string): Key {

@@ -201,7 +201,7 @@ export type Written = { is: 'written' } | { is: 'conflict'; theirs: Found };
  */
 export async function write(key: Key, value: Uint8Array<ArrayBuffer>, modRevision: number, lease = '0'): Promise<Written> {
   const isDone = lease === '0' ? await put(key, value, modRevision) : await putWithLease(key, value, modRevision, lease);
-  return isDone ? { is: 'written' } : conflict(key, value);
+  return isDone ? { is: 'written' } : { is: 'conflict', theirs: await read(key) };
 }
 
 async function put(key: Key, value: Uint8Array<ArrayBuffer>, modRevision: number): Promise<boolean> {
@@ -223,12 +223,6 @@ function latin(value: Uint8Array): string {
   let text = '';
   for (let at = 0; at < value.length; at += 0x8000) text += String.fromCharCode(...value.subarray(at, at + 0x8000));
   return text;
-}
-
-/** A write that was answered late may meet itself: what is there is what was to be written. */
-async function conflict(key: Key, mine: Uint8Array): Promise<Written> {
-  const theirs = await read(key);
-  return theirs.entry && isEqual(theirs.entry.value, mine) ? { is: 'written' } : { is: 'conflict', theirs };
 }
 
 /** Deletes the version that the person has seen; false when it has changed since. */

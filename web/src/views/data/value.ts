@@ -107,8 +107,10 @@ export function comparable(a: Uint8Array, b: Uint8Array): [string[], string[]] {
   const [first, second] = [readable(a), readable(b)];
   if (first.text === null || second.text === null) return [hexLines(a), hexLines(b)];
   const isJson = (one: Readable) => one.forms.includes('json') || one.text === '';
-  const lines = (one: Readable) => (isJson(first) && isJson(second) ? indentJson(one.text as string) : one.text as string).split('\n');
-  return [lines(first), lines(second)];
+  const indented = isJson(first) && isJson(second) ? [indentJson(first.text), indentJson(second.text)] as const : null;
+  // Indenting would hide a difference that is only in the layout.
+  const [before, after] = indented && indented[0] !== indented[1] ? indented : [first.text, second.text];
+  return [before.split('\n'), after.split('\n')];
 }
 
 /** The beginning of a value in one line, for lists. */
