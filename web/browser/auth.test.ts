@@ -71,7 +71,8 @@ test('root manages users and roles, whose names stay text', async () => {
   await submit('Grant permission', { Prefix: 'payroll/' });
   await submit('Grant permission', { Prefix: 'shop/' }, { Access: 'READWRITE' });
   await button('Revoke Read: prefix payroll/').click();
-  await page.getByText('payroll/').waitFor({ state: 'detached' });
+  await button('Revoke').click();
+  await button('Revoke Read: prefix payroll/').waitFor({ state: 'detached' });
   await submit('Add user', { Name: user, Password: password, 'Repeat password': password });
   await submit('Grant role', {}, { Role: 'shop' });
   await button('Revoke shop').waitFor();

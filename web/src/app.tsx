@@ -114,7 +114,7 @@ function Dashboard() {
         <a class="button quiet square" href={href('manual')} aria-label="Manual (9)" title="Manual (9)"><Icon name="book" /></a>
         <span class="where-wide"><Button look="quiet" icon="keyboard" label="Keyboard shortcuts (?)" onClick={() => { isShowingKeys.value = true; }} /></span>
         {identity.value?.user && <bdi class="own-name cut soft where-wide" title="Current user">{identity.value.user}</bdi>}
-        {canLogOut.value && <ActionButton run={leave}>Log out</ActionButton>}
+        {canLogOut.value && <ActionButton icon="leave" label="Log out" run={leave}><span class="where-wide">Log out</span></ActionButton>}
       </header>
       <main class="main" id="main">
         {shown && <h1 class="unseen">{shown.title}</h1>}
@@ -164,7 +164,7 @@ function WriterMark() {
   if (until === null) return null;
   return (
     <Button icon="pause" label={`Stop writing: the Lab's test writer writes to ${lanes.map((lane) => lane.node).join(', ')}`} onClick={stopWriter}>
-      Stop<span class="where-wide">&nbsp;writing</span>
+      <span class="writer-mark">Stop<span class="where-wide">&nbsp;writing</span></span>
     </Button>
   );
 }

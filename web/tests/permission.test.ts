@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { describePermission, permissionOf } from '../src/views/users/permission';
+import { describePermission, narrowedBy, permissionOf } from '../src/views/users/permission';
 
 test.each([
   ['prefix', 'é/', '', '\xc3\xa90', 'prefix é/'],
@@ -15,4 +15,17 @@ test.each([
 
 test('omitted fields have their default values', () => {
   expect(describePermission({ key: btoa('a') })).toBe('Read: key a');
+});
+
+test.each([
+  ['READWRITE', 'READ', true], ['READWRITE', 'WRITE', true], [undefined, 'WRITE', true], ['WRITE', 'READ', true],
+  [undefined, 'READ', false], ['WRITE', 'READWRITE', false],
+] as const)('replacing %s by %s narrows a permission: %s', (permType, granted, isNarrowed) => {
+  const held = [{ permType, key: btoa('a') }];
+  expect(narrowedBy(permissionOf(granted, 'key', 'a', ''), held)).toBe(isNarrowed ? held[0] : undefined);
+  expect(narrowedBy(permissionOf(granted, 'prefix', 'a', ''), held)).toBeUndefined();
+});
+
+test('an empty range is refused', () => {
+  expect(() => permissionOf('READ', 'range', 'b', 'a')).toThrow('The end must come after the first key.');
 });

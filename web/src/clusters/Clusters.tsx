@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import { nodeUrl } from '../node';
 import { remembered } from '../remember';
 import { go } from '../route';
+import { ActionButton } from '../ui/ActionButton';
 import { Badge, Button, Dialog, Field } from '../ui/parts';
 import { say } from '../ui/toast';
 import { isList, merged, withCluster, withList, type NamedCluster, type Problems } from './list';
@@ -50,7 +51,7 @@ export function Clusters({ onClose }: { onClose: () => void }) {
     setProblems({});
   };
   return (
-    <Dialog title="Clusters" onClose={onClose}>
+    <Dialog title="Clusters" isUnsaved={name !== '' || (url !== '' && url !== here)} onClose={onClose}>
       {clusters.value.length > 0 ? (
         <ul class="plain cluster-list">
           {clusters.value.map((one) => (
@@ -60,9 +61,10 @@ export function Clusters({ onClose }: { onClose: () => void }) {
                 <span class="cut soft small">{one.url}</span>
               </a>
               {one.url === here && <Badge tone="accent">this one</Badge>}
-              <Button
+              <ActionButton
                 look="quiet" icon="trash" label={`Remove ${one.name} from the list`}
-                onClick={() => { clusters.value = clusters.value.filter((other) => other !== one); }}
+                question={{ title: `Remove ${one.name} from the list?`, text: <p>This browser forgets {one.url}. The cluster is not changed.</p>, yes: 'Remove' }}
+                run={async () => { clusters.value = clusters.value.filter((other) => other !== one); }}
               />
             </li>
           ))}

@@ -30,6 +30,7 @@ const paths = {
   refresh: 'M13 8a5 5 0 11-1.6-3.7M13 2.5V5h-2.5',
   eye: 'M1.5 8S4 3.8 8 3.8 14.5 8 14.5 8 12 12.2 8 12.2 1.5 8 1.5 8M8 6.2a1.8 1.8 0 100 3.6 1.8 1.8 0 000-3.6',
   edit: 'M10.5 3l2.5 2.5L6 12.5l-3 .5.5-3z',
+  leave: 'M6.5 2.5H3v11h3.5M7 8h7M11.5 5.5L14 8l-2.5 2.5',
 } as const;
 
 export type IconName = keyof typeof paths;

@@ -79,8 +79,13 @@ function ScheduledBackups({ backups }: { backups: Backup[] }) {
     <>
       {best && (
         <dl>
-          <dt>Newest</dt>
+          <dt>Newest written</dt>
           <dd>{summaryOf(best)}, on {best.node}. <span class="soft">Every node restores from this one file, so copy it to the others.</span></dd>
+          <dt>Last seen</dt>
+          <dd>
+            When {best.node} wrote it{best.age_seconds !== null && ` ${span(best.age_seconds)} ago`}, or at the node’s start if that was later.{' '}
+            <span class="soft">The node does not notice if the file is moved or deleted, so check that it is still in <KeyName name={keyOfText(best.directory)} />.</span>
+          </dd>
           <Command title="Restore" text={best.restore} />
         </dl>
       )}

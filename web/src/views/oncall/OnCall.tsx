@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isAdmin } from '../../auth/session';
 import { useKeys } from '../../keys';
 import { count, timeOfDay } from '../../recording/words';
@@ -50,13 +50,15 @@ function Names<T extends { name: EncodedBytes }>({ what, prefix, cursor, title, 
   const refresh = () => setTurn((before) => before + 1);
   useKeys('On call', [{ key: 'r', text: 'Refresh', run: refresh }]);
   const path = `v1/${what}?prefix=${percentEncoded(prefix)}&cursor=${encodeURIComponent(cursor)}`;
+  const field = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => { if (field.current) field.current.value = textOf(prefix) ?? ''; }, [prefix]);
   const filter = (
     <form class="row" onSubmit={(event) => {
       event.preventDefault();
       go('on-call', [what, toRoute(keyOfText(new FormData(event.currentTarget).get('prefix') as string))]);
       refresh();
     }}>
-      <input key={prefix} class="input" type="search" name="prefix" aria-label="Name prefix" placeholder="Name prefix…" defaultValue={textOf(prefix) ?? ''} />
+      <input ref={field} class="input" type="search" name="prefix" aria-label="Name prefix" placeholder="Name prefix…" />
       <Button type="submit">Show</Button>
     </form>
   );

@@ -104,14 +104,14 @@ const loadColumns: Column<UserUse>[] = [
   { title: 'Connections', isNumber: true, cell: (row) => count(row.connections) },
   { title: 'Streams', isNumber: true, cell: (row) => count(row.streams) },
   { title: 'Watchers', isNumber: true, cell: (row) => count(row.watchers) },
-  { title: 'Memory', isNumber: true, cell: (row) => size(row.memory) },
+  { title: 'Request memory', isNumber: true, cell: (row) => size(row.memory) },
 ];
 
 function Load() {
   return (
     <Panel title="Who causes the load" result={useReader(readLoad, [info.value?.failover?.join()])}>
       {({ nodes, users }) => {
-        const missing = (info.value?.nodes ?? []).map((one) => one.name).filter((name) => !nodes.includes(name));
+        const missing = (info.value?.nodes ?? []).map((one) => one.name).filter((name) => !nodes.includes(name)).sort();
         return (
           <>
             <p class="soft">
@@ -121,6 +121,10 @@ function Load() {
               {!identity.value?.enabled && ' Authentication is off, so every caller is anonymous.'}
             </p>
             {users.length > 0 && <Table caption="The busiest users" rows={users.slice(0, rowsMax)} keyOf={(row) => row.user} columns={loadColumns} />}
+            <p class="small soft">
+              Request memory is what a user’s open requests and streams occupy right now. It is not stored data, which is counted by prefix above, and
+              not by user.
+            </p>
           </>
         );
       }}

@@ -1,37 +1,38 @@
 import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
+import { useAction } from '../../ui/action';
 import { Button, Dialog, Field } from '../../ui/parts';
+import { sayError } from '../../ui/toast';
 import { accessNames, scopeNames, type Scope } from './permission';
+import { nameMistake, passwordBytesMax, passwordMistake } from './rules';
 
 export type Values = (name: string) => string;
 
-/** A button that opens a form. The form stays open, with the reason, if the change fails. */
-export function Action({ title, isDanger = false, run, children }: {
-  title: string; isDanger?: boolean; run: (value: Values) => Promise<void>; children: ComponentChildren;
+/** A button that opens a form. The form stays open, with the reason, if the change fails, and also if `run` returns false. */
+export function Action({ title, isDisabled = false, run, children }: {
+  title: string; isDisabled?: boolean; run: (value: Values) => Promise<boolean | void>; children: ComponentChildren;
 }) {
   const [isOpen, setOpen] = useState(false);
-  const [isBusy, setBusy] = useState(false);
+  const action = useAction();
   const [problem, setProblem] = useState('');
-  const submit = async (form: FormData) => {
-    setBusy(true);
-    try {
-      await run((name) => form.get(name) as string | null ?? '');
-      setOpen(false);
-    } catch (error) {
-      setProblem((error as Error).message.replace('etcdserver: ', 'Failed: '));
-    }
-    setBusy(false);
-  };
+  /** Null once the form is closed, which may happen before the response. */
+  const content = useRef<HTMLDivElement>(null);
+  const submit = (form: FormData) => action.run(async () => {
+    setProblem('');
+    if (await run((name) => form.get(name) as string | null ?? '') !== false) setOpen(false);
+  }, (error) => content.current ? setProblem((error as Error).message) : sayError(error));
   return (
     <>
-      <Button look={isDanger ? 'danger' : undefined} onClick={() => { setProblem(''); setOpen(true); }}>{title}</Button>
+      <Button disabled={isDisabled} busy={action.isBusy} onClick={() => { setProblem(''); setOpen(true); }}>{title}</Button>
       {isOpen && (
         <Dialog
           title={title} onClose={() => setOpen(false)} onSubmit={(form) => void submit(form)}
-          actions={<Button look={isDanger ? 'danger' : 'main'} type="submit" disabled={isBusy}>{title}</Button>}
+          actions={<Button look="main" type="submit" busy={action.isBusy}>{title}</Button>}
         >
-          {children}
-          {problem && <p class="trouble" role="alert">{problem}</p>}
+          <div class="stack" ref={content}>
+            {children}
+            {problem && <p class="trouble" role="alert">{problem}</p>}
+          </div>
         </Dialog>
       )}
     </>
@@ -42,17 +43,26 @@ export function NameField() {
   return <Field label="Name">{(field) => <input {...field} name="name" autocomplete="off" autocapitalize="off" required autofocus />}</Field>;
 }
 
-export function PasswordFields() {
+export function newNameOf(value: Values): string {
+  const mistake = nameMistake(value('name'));
+  if (mistake) throw new Error(mistake);
+  return value('name');
+}
+
+export function PasswordFields({ hasFocus = false }: { hasFocus?: boolean }) {
   return (
     <>
-      <Field label="Password" hint="At most 72 bytes.">{(field) => <input {...field} name="password" type="password" autocomplete="new-password" required />}</Field>
+      <Field label="Password" hint={`At most ${passwordBytesMax} bytes.`}>
+        {(field) => <input {...field} name="password" type="password" autocomplete="new-password" required autofocus={hasFocus} />}
+      </Field>
       <Field label="Repeat password">{(field) => <input {...field} name="repeated" type="password" autocomplete="new-password" required />}</Field>
     </>
   );
 }
 
 export function passwordOf(value: Values): string {
-  if (value('password') !== value('repeated')) throw new Error('The passwords do not match.');
+  const mistake = passwordMistake(value('password'), value('repeated'));
+  if (mistake) throw new Error(mistake);
   return value('password');
 }
 

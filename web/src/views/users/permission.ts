@@ -16,7 +16,14 @@ export interface Permission {
 export function permissionOf(permType: Access, scope: Scope, keyText: string, endText: string): Permission {
   const key = scope === 'all' ? '\0' : keyOfText(keyText);
   const end = { prefix: endOfPrefix(key), key: '', range: keyOfText(endText) || '\0', all: '\0' }[scope];
+  if (scope === 'range' && end !== '\0' && end <= key) throw new Error('The end must come after the first key.');
   return { permType, key: toBase64(key), range_end: toBase64(end) };
+}
+
+/** The permission that a grant would replace with less access: a role has one permission for each range. */
+export function narrowedBy(granted: Permission, held: readonly Permission[]): Permission | undefined {
+  if (granted.permType === 'READWRITE') return undefined;
+  return held.find((one) => one.key === granted.key && (one.range_end ?? '') === granted.range_end && (one.permType ?? 'READ') !== granted.permType);
 }
 
 /** "Read: prefix shop/" */
