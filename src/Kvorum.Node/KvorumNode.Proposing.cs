@@ -46,9 +46,10 @@ public sealed partial class KvorumNode
         }
 
         // Refuse writes while this node is impaired, for example by a full disk. Lease renewals are exempt: once a
-        // renewal is in the log, it extends the lease even if this node cannot report the result.
-        if (command is not LeaseRenew
-            && _detector.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
+        // renewal is in the log, it extends the lease even if this node cannot report the result. A command that frees
+        // space is refused only where a read would be, since all members may be full.
+        if (command is not LeaseRenew && _detector.Refusal(
+            isWrite: !_space.MayFree(command), timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
         {
             return Task.FromException<CommandResult>(refusal);
         }

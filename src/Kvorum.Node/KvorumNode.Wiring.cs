@@ -103,7 +103,7 @@ public sealed partial class KvorumNode
         _status = new StatusPublisher(options, _ledger, _fence, _fitness, recovery, _space, _detector, MemoryArbiter);
         Admission = new Admission(
             options, new ProposalGate(recovery.Machine, _readable, options), executor, time, _status, Metrics,
-            DeadlineTick, ConfirmAsync, AskApplierAsync, SubmitAsync);
+            _space, DeadlineTick, ConfirmAsync, AskApplierAsync, SubmitAsync);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker runs its callback whenever it is woken. Guarded wraps the callback so that any exception from it

@@ -54,8 +54,9 @@ public sealed partial class RaftNode
 
         Invariant.Holds(last.Index <= _applied || last.Index <= _handedOut, "A snapshot holds only what was applied.");
         _snapshot = taken.Snapshot;
-        var upTo = last.Index.Value > _options.TrailingEntries ? new LogIndex(last.Index.Value - _options.TrailingEntries) : LogIndex.Zero;
-        upTo = LogIndex.Max(upTo, _log.Sizes.TruncationIndexFor(last.Index, _options.TrailingBytesMax));
+        var trailing = Math.Min(last.Index.Value, taken.DropsTrailingEntries ? 0 : _options.TrailingEntries);
+        var upTo = LogIndex.Max(
+            new(last.Index.Value - trailing), _log.Sizes.TruncationIndexFor(last.Index, _options.TrailingBytesMax));
         upTo = LogIndex.Min(KeepForLaggards(upTo, (long)taken.Snapshot.Length), Settled);
         if (upTo > _log.Start.Index)
         {
@@ -75,7 +76,6 @@ public sealed partial class RaftNode
             return upTo;
         }
 
-        var floor = upTo.Value > LaggardEntriesMax ? new LogIndex(upTo.Value - LaggardEntriesMax) : LogIndex.Zero;
         var kept = upTo;
         foreach (var peer in lead.Peers)
         {
@@ -89,8 +89,8 @@ public sealed partial class RaftNode
             }
         }
 
-        floor = LogIndex.Max(floor, _log.Sizes.TruncationIndexFor(upTo, Math.Max(LaggardBytesMax, 2 * snapshotBytes)));
-        return LogIndex.Max(kept, floor);
+        var floor = _log.Sizes.TruncationIndexFor(upTo, Math.Max(LaggardBytesMax, 2 * snapshotBytes));
+        return LogIndex.Max(kept, LogIndex.Max(floor, new(upTo.Value - Math.Min(upTo.Value, LaggardEntriesMax))));
     }
 
     /// <summary>

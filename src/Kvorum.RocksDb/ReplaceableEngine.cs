@@ -196,6 +196,8 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 
     public void DemandRoomToFlush() => _engine.DemandRoomToFlush();
 
+    public long MeasureSpareDisk() => ((IEngine)_engine).MeasureSpareDisk();
+
     public void Publish(LogIndex applied, long revision) => _engine.Publish(applied, revision);
 
     public bool DoMaintenance() => _engine.DoMaintenance();

@@ -20,7 +20,6 @@ public sealed partial class RocksEngine
     /// </summary>
     private volatile bool _isCounted;
 
-    private long _freeBytes = long.MaxValue;
     private DataSizes _sizes;
     private DataSizes _stagedSizes;
 
@@ -53,7 +52,7 @@ public sealed partial class RocksEngine
 
     internal bool IsMerging => _reclaimer.IsBusy;
 
-    internal long RequiredFreeBytes => _buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax);
+    internal long RequiredFreeBytes => _buffersBytesMax + Math.Min(BytesUsed, DiskReserve.MergedBytesMax);
 
     public void UseClusterVersion(int version) => _mayStoreSizes = version >= ClusterVersion.Unattended;
 
@@ -68,17 +67,11 @@ public sealed partial class RocksEngine
 
     void IEngine.RequestShrink() => Volatile.Write(ref _isShrinkWanted, true);
 
-    internal void EnsureFreeSpace(long needed)
-    {
-        const int noSpace = 28; // ENOSPC
-        var free = DiskSpace.Of(_path).FreeBytes;
-        Volatile.Write(ref _freeBytes, free);
-        if (free < needed)
-        {
-            throw new IOException(
-                $"'{_path}' has {free >> 20} MiB free; its next files may need {needed >> 20} MiB.", noSpace);
-        }
-    }
+    long IEngine.MeasureSpareDisk() =>
+        _disk.MeasureSpare(Newest, DataBytes - HistoryBytes)
+        ?? (Volatile.Read(ref _isDisposed) != 0 ? _disk.FreeBytes : ((IEngine)this).MeasureSpareDisk());
+
+    internal void EnsureFreeSpace(long needed) => _disk.Demand(needed);
 
     private void StoreSizes(Batch batch)
     {
@@ -151,8 +144,9 @@ public sealed partial class RocksEngine
     /// starts only when the dropped history amounts to an eighth of the data and the files have reached 1.5 times the
     /// size limit. That factor of 1.5 falls to 0.5 if the files are mostly garbage, which makes them cheap to compact,
     /// and to 1 if the disk is nearly full. If the live data exceeds the quota, a compaction starts whenever any
-    /// history has been dropped, because such a store accepts no writes and cannot wait. A large number of tombstones
-    /// also triggers a compaction, and so does <see cref="IEngine.RequestShrink"/>.
+    /// history has been dropped, because such a store accepts no writes and cannot wait. With a size limit of 0, as on
+    /// a full disk, 1/64 of the data is enough. A large number of tombstones also triggers a compaction, and so does
+    /// <see cref="IEngine.RequestShrink"/>.
     /// </summary>
     /// <param name="isDropping">Whether maintenance is about to drop more rows.</param>
     private bool IsReclaimDue(bool isDropping)
@@ -164,7 +158,7 @@ public sealed partial class RocksEngine
         if (!isDropping && _reclaimer.HasManyMarkers(_isCounted ? _sizes.Total : BytesUsed))
         {
             var needed = RequiredFreeBytes + BytesUsed;
-            if (Volatile.Read(ref _freeBytes) >= needed && DiskSpace.Of(_path).FreeBytes >= needed)
+            if (_disk.FreeBytes >= needed && DiskSpace.Of(_path).FreeBytes >= needed)
             {
                 return true;
             }
@@ -176,18 +170,20 @@ public sealed partial class RocksEngine
             return false;
         }
 
-        var free = Volatile.Read(ref _freeBytes);
+        var free = _disk.FreeBytes;
         var used = BytesUsed;
         var weighted = DataBytes < used / 2 ? used * 2 : free < RequiredFreeBytes ? used : used / 3 * 2;
         var mayExceedQuota = !_isCounted || _compression.ToFileBytes(_sizes.Live) > _reclaimAboveBytes;
+        var goal = Volatile.Read(ref _bytesGoal);
         var isDue = (mayExceedQuota && used > _reclaimAboveBytes)
             || (_isCounted && !_reclaimer.IsBusy && (isShrinkWanted
-                || (_droppedBytes >= _sizes.Total / 8 && weighted > Volatile.Read(ref _bytesGoal))));
+                || (_droppedBytes >= _sizes.Total / (goal == 0 && !isDropping ? 64 : 8) && weighted > goal)));
 
         // A RocksDB compaction that fills the disk stops the node, so check that there is room for its output. Skip
         // this check until the rows have been counted, because the output's size is unknown before then.
         return isDue && (!_isCounted || Math.Min(free, DiskSpace.Of(_path).FreeBytes)
-            >= Math.Min(DataBytes, MergedBytesMax) + Volatile.Read(ref _bufferedBytes));
+            >= Math.Min(DataBytes, DiskReserve.MergedBytesMax) + Volatile.Read(ref _bufferedBytes)
+                + DiskReserve.MetadataBytes);
     }
 
     /// <summary>

@@ -53,7 +53,7 @@ public sealed partial class RocksEngine
 
         _caches.Probe(_newest);
         var hasMore = DropCompacted() | _index.DropSlice(_newest.State.Compacted, _batch);
-        var rebuilds = !hasMore && _index.From > 0 && Volatile.Read(ref _freeBytes) >= RequiredFreeBytes;
+        var rebuilds = !hasMore && _index.From > 0 && _disk.FreeBytes >= RequiredFreeBytes;
         if (rebuilds)
         {
             _index.RebuildSlice(_newest, _batch);

@@ -18,14 +18,10 @@ public sealed partial class RocksEngine : IDeltaEngine
     /// <summary>The minimum interval between measurements of the engine's size, in milliseconds.</summary>
     private const long MeasureInterval = 100;
 
-    /// <summary>
-    /// The approximate extra disk space that a RocksDB compaction needs before it deletes its input files.
-    /// </summary>
-    private const long MergedBytesMax = 1L << 30;
-
     private readonly string _path;
     private readonly long _buffersBytesMax;
     private readonly Database _database;
+    private readonly DiskReserve _disk;
     private readonly Staging _staging;
     private readonly SpaceReclaimer _reclaimer;
     private readonly IDisposable? _trimming;
@@ -83,6 +79,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         _path = path;
         _buffersBytesMax = options.WriteBuffersMax * options.WriteBufferBytes;
         _database = database;
+        _disk = new DiskReserve(path, database);
         _isCompressed = options.IsCompressed;
         _compression = new CompressionRatio(database, options.IsCompressed);
         _staging = new Staging(database);
@@ -208,7 +205,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     /// </summary>
     public void DemandRoom() => EnsureFreeSpace(RequiredFreeBytes);
 
-    public void DemandRoomToFlush() => EnsureFreeSpace(Volatile.Read(ref _bufferedBytes));
+    public void DemandRoomToFlush() => EnsureFreeSpace(Volatile.Read(ref _bufferedBytes) + DiskReserve.MetadataBytes);
 
     public bool TryGetNewest(ReadOnlySpan<byte> key, out Row row)
     {

@@ -127,6 +127,12 @@ public interface IEngine : IDisposable
     {
     }
 
+    /// <summary>
+    /// Returns the free disk space beyond what the engine needs to store, delete and reclaim its present data, in
+    /// bytes. It is negative if the engine lacks space, and <see cref="long.MaxValue"/> if it needs none. Thread-safe.
+    /// </summary>
+    long MeasureSpareDisk() => long.MaxValue;
+
     /// <summary>Atomically makes all staged changes visible to new views, together with their log index.</summary>
     void Publish(LogIndex applied, long revision);
 

@@ -59,12 +59,14 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
     public long LogBytes => Volatile.Read(ref _logBytes);
 
     /// <summary>Returns whether to take a snapshot that is not due: none is running, or awaits its retry.</summary>
-    public bool TryBegin()
+    /// <param name="isSmaller">Whether the state has shrunk, so that the retry need not be awaited.</param>
+    public bool TryBegin(bool isSmaller = false)
     {
         lock (_lock)
         {
-            var mayBegin = !_isTaking && _failedAt is null;
+            var mayBegin = !_isTaking && (_failedAt is null || isSmaller);
             _isTaking |= mayBegin;
+            _failedAt = mayBegin ? null : _failedAt;
             return mayBegin;
         }
     }

@@ -48,6 +48,7 @@ internal sealed class LogWriter
         _metrics = metrics;
         _post = post;
         _prepareSegment = prepareSegment;
+        space.OnWritten(0, wal.BytesAvailable);
     }
 
     /// <summary>Observes syncs for the simulator; null in production.</summary>

@@ -47,6 +47,7 @@ internal sealed class SnapshotWorker(
     private readonly TransferHold _hold = new(time);
     private volatile bool _hasDeferred;
     private bool _isSegmentQueued;
+    private volatile bool _isMeasuring;
     private long? _segmentFailedAt;
     private long? _receiveFailedAt;
     private long _uncheckedBytes;
@@ -104,6 +105,9 @@ internal sealed class SnapshotWorker(
     /// </summary>
     private bool HasRedundantBody => files.Machine.Engine.KeepsRecords && files.Snapshots.Newest is { } newest
         && (newest.Length > (ulong)KeptBodyBytesMax || files.Snapshots.HoldsFiles(newest));
+
+    /// <summary>The newest snapshot. Read it before the worker runs any job.</summary>
+    public SnapshotDescriptor? Newest => files.Snapshots.Newest;
 
     /// <summary>Requests a new snapshot of the current state, for example to replace a corrupt one.</summary>
     public Action RequestSnapshot { get; set; } = static () => { };
@@ -187,6 +191,20 @@ internal sealed class SnapshotWorker(
     /// <summary>Queues a job, and passes it the combined size on disk of the log and the newest snapshot.</summary>
     public void WithFileBytes(Action<long> job) =>
         Add(() => job(files.Wal.BytesOnDisk + (long)(files.Snapshots.Newest?.Length ?? 0)));
+
+    /// <summary>Queues a measurement for the <see cref="EngineSpace"/>, unless one is queued.</summary>
+    public void MeasureEngine()
+    {
+        if (!_isMeasuring)
+        {
+            _isMeasuring = true;
+            Add(() =>
+            {
+                _isMeasuring = false;
+                MeasureEngine(segmentBytes: 0);
+            });
+        }
+    }
 
     public void PrepareSegment()
     {
@@ -400,15 +418,20 @@ internal sealed class SnapshotWorker(
         long? failedAt = null;
         try
         {
+            var segmentBytes = files.Wal.NeedsNextSegment ? files.Wal.NextSegmentBytes : 0;
+            if (!MeasureEngine(segmentBytes) && segmentBytes > 0)
+            {
+                throw new IOException("The storage engine needs the remaining space.", DiskErrors.NoSpace);
+            }
+
             files.Wal.PrepareNextSegment();
-            files.Machine.Engine.DemandRoom();
             space.OnSpaceAvailable();
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
             // Failing to preallocate the next segment is not fatal. The current one may still have space, and writes
             // are refused before it fills up.
-            if (!space.IsFull)
+            if (!space.LacksSegment)
             {
                 Log.NoSegment(logger, e.Message);
             }
@@ -421,6 +444,21 @@ internal sealed class SnapshotWorker(
         {
             _isSegmentQueued = false;
             _segmentFailedAt = failedAt;
+        }
+    }
+
+    /// <returns>Whether the engine can spare the space for a segment of this size.</returns>
+    private bool MeasureEngine(long segmentBytes)
+    {
+        var engine = files.Machine.Engine;
+        var applied = space.Engine.AppliedBytes;
+        try
+        {
+            return space.Engine.OnMeasured(applied, engine.MeasureSpareDisk(), engine.BytesUsed, segmentBytes);
+        }
+        catch (IOException)
+        {
+            return true; // As when the process has no free descriptor. The last measurement still applies.
         }
     }
 
@@ -613,6 +651,7 @@ internal sealed class SnapshotWorker(
         if (_uncheckedBytes >= SpaceCheckBytes)
         {
             _uncheckedBytes = 0;
+            MeasureEngine(segmentBytes: 0);
             files.Machine.Engine.DemandRoom();
         }
     }

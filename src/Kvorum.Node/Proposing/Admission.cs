@@ -11,7 +11,8 @@ namespace Kvorum.Node;
 /// <param name="catchUp">Completes once this node has applied every entry that was committed before the call.</param>
 internal sealed class Admission(
     NodeOptions options, ProposalGate gate, IExecutor executor, TimeProvider time, StatusPublisher status,
-    NodeMetrics metrics, Func<TimeSpan, long> deadlineTick, Func<TimeSpan, CancellationToken, Task> catchUp,
+    NodeMetrics metrics, LogSpace space, Func<TimeSpan, long> deadlineTick,
+    Func<TimeSpan, CancellationToken, Task> catchUp,
     Func<ApplierQuery<CommandPreview>, CancellationToken, Task<CommandPreview>> askApplier,
     Func<Command, ProposalTimeline?, TimeSpan, CancellationToken, Task<CommandResult>> submit)
 {
@@ -29,6 +30,14 @@ internal sealed class Admission(
     public Task<CommandResult> ProposeAsync(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
+        // The replica refuses a whole batch. So refuse new data here, before it can share a batch with a delete.
+        if ((space.IsMajorityFull || (space.IsFull && status.Current.Role is NodeRole.Leader))
+            && SpaceUses.Of(command) is SpaceUse.Grows && !space.LeaderAdmits((SpaceUse.Grows, 0)))
+        {
+            Interlocked.Increment(ref metrics.ProposalsFailed);
+            return Task.FromException<CommandResult>(new DiskFullException());
+        }
+
         var bytes = _window.CostOf(command, gate.WorkOf(command), Volatile.Read(ref metrics.ProposalsPending));
         return bytes > 0
             ? AdmitInWindowAsync(command, bytes, timeline, timeout, cancel)

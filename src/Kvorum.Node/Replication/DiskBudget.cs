@@ -102,6 +102,7 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
         var space = free + fileBytes + (engine.KeepsRecords ? engine.BytesUsed : 0);
         var logBytes = Math.Min(options.SnapshotLogBytes, Math.Max(segment, space / ShareDivisor));
         log.Compactor.LimitLog(logBytes);
+        log.Space.IsLow = free < (2 * segment) + (engine.KeepsRecords ? 0 : machine.BytesUsed);
         var live = machine.BytesUsed - engine.HistoryBytes;
         var share = (space - logBytes - (ExtraSegments * segment))
             / (engine.KeepsRecords ? EngineCopiesMax : CopiesMax);

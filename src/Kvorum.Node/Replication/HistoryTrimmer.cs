@@ -179,7 +179,7 @@ internal sealed class HistoryTrimmer(
         var packedBytes = now < _packsUntil
             ? 0
             : Math.Clamp(engineBytesMax, 0, Math.Min(shares.PackedStateBytes, Share));
-        _engine.LimitWaste(_engine.KeepsRecords ? least : packedBytes);
+        _engine.LimitWaste(!_engine.KeepsRecords ? packedBytes : log.Space.IsFull ? 0 : least);
         return (least, least == quota ? "quota" : least == memory ? "memory" : "disk");
     }
 

@@ -201,7 +201,7 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
 
     private static string AdviceFor(Impairment impairment) => impairment switch
     {
-        Impairment.DiskFull => "Free space on the data directory's volume; no restart is needed.",
+        Impairment.DiskFull => "Free space on its volume, or delete keys and compact; no restart is needed.",
         Impairment.DiskHung => "Check the device and the kernel log, or replace the member.",
         Impairment.FarBehind => "If it does not catch up, check its link to the leader and its disk.",
         _ => "If it does not catch up, check its CPU, memory and disk.",

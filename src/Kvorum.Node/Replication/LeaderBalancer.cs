@@ -31,6 +31,7 @@ internal sealed class LeaderBalancer(
     private LogIndex _timedUpTo;
     private long _roundAt;
     private bool _hasBacklog;
+    private bool _hasReportedFull;
 
     public void BeginTurn() => _meter.BeginTurn(_table.Now);
 
@@ -42,10 +43,11 @@ internal sealed class LeaderBalancer(
     public void OnTick(long tick)
     {
         var now = _table.Now;
-        var isRound = now >= _roundAt;
+        var isRound = now >= _roundAt || (log.Space.IsFull && !_hasReportedFull);
         if (isRound)
         {
             _roundAt = now + (options.ElectionMicroseconds / 2);
+            _hasReportedFull = log.Space.IsFull;
             _meter.EndRound(now);
             Report(now);
         }

@@ -44,6 +44,8 @@ internal sealed class Replica
     private readonly Outbox _outbox;
     private readonly LeaderBalancer _balancer;
     private readonly StateMaintenance _maintenance;
+    private readonly DiskRelief _relief;
+    private readonly FullMajority _fullMajority;
     private readonly SessionExpiryTracker _sessions;
     private readonly RoundTrips? _roundTrips;
     private readonly List<LeaseExpire> _expiredLeases = [];
@@ -99,10 +101,14 @@ internal sealed class Replica
             : null;
         _balancer = new LeaderBalancer(options, raft, state.Machine, log, peers, diagnostics, input => Step(input));
         _maintenance = new StateMaintenance(options, log, state, requests, diagnostics);
+        _relief = new DiskRelief(options, raft, log, state, input => Step(input), RequestSnapshot);
+        _fullMajority = new FullMajority(options, raft, log.Space, peers.Fitness);
     }
 
     /// <summary>The node's logical time: the ticks since startup. Thread-safe.</summary>
     public long Now => Volatile.Read(ref _now);
+
+    private bool MayRefuse => _log.Space.IsFull || _log.Space.IsMajorityFull;
 
     /// <summary>Runs one iteration of the loop. Returns whether the caller should publish a new status.</summary>
     public bool Turn()
@@ -157,13 +163,13 @@ internal sealed class Replica
                 _state.Applier.OnReceived(received.Message, _raft);
             }
 
-            if (!_log.Space.IsFull)
+            if (!MayRefuse)
             {
                 Step(input);
             }
             else if (!MustDrop(input))
             {
-                Step(input is Receive { Message: ForwardProposals } forward && !_log.Space.Admits(0)
+                Step(input is Receive { Message: ForwardProposals proposals } forward && MustRefuse(proposals.Commands)
                     ? forward with { HasRoom = false }
                     : input);
             }
@@ -278,6 +284,8 @@ internal sealed class Replica
         Volatile.Write(ref _now, _now + 1);
         Step(Tick.Instance);
         _log.OnTick();
+        _relief.OnTick(_now);
+        _fullMajority.OnTick();
         if (_log.Compactor.IsRetryDue())
         {
             RequestSnapshot();
@@ -310,7 +318,9 @@ internal sealed class Replica
         // was full. A follower cannot see the leader's disk, so it goes by its own, since the members' disks tend to
         // fill up together.
         var isLeader = _raft.Role is Role.Leader;
-        var isRenewable = isLeader ? _log.Space.Admits(RenewalBytes) : _raft.Leader is not null && !_log.Space.IsFull;
+        var isRenewable = isLeader
+            ? _log.Space.Admits(RenewalBytes)
+            : _raft.Leader is not null && !_log.Space.LacksSegment;
         var applyTicks = _applyRounds.Tick(_raft.CommitIndex, _raft.AppliedIndex);
         if (isRenewable && applyTicks == 0)
         {
@@ -386,7 +396,7 @@ internal sealed class Replica
     {
         while (_requests.Proposals.Next(CanReachLeader()) is { } propose)
         {
-            if (_raft.Role is Role.Leader && !_log.Space.Admits(_requests.Proposals.NextBytes))
+            if (_raft.Role is Role.Leader && MustRefuse(propose.Commands))
             {
                 _requests.Proposals.RefuseNext(new DiskFullException());
                 continue;
@@ -406,18 +416,10 @@ internal sealed class Replica
     /// </summary>
     private bool MustDrop(Input input) =>
         input is Receive { Message: AppendEntries { Entries.IsEmpty: false } append }
-        && !_log.Space.Admits(BytesOf(append.Entries.Span));
+        && !_log.Space.FollowerAdmits(SpaceUses.Of(append.Entries.Span));
 
-    private static long BytesOf(ReadOnlySpan<LogEntry> entries)
-    {
-        long bytes = 0;
-        foreach (ref readonly var entry in entries)
-        {
-            bytes += EntryCodec.Size(entry);
-        }
-
-        return bytes;
-    }
+    private bool MustRefuse(ReadOnlyMemory<ReadOnlyMemory<byte>> commands) =>
+        MayRefuse && !_log.Space.LeaderAdmits(SpaceUses.Of(commands.Span));
 
     /// <summary>Asks Raft for one read index that serves all queued linearizable reads (thesis §6.4).</summary>
     private void SubmitReads()
@@ -557,10 +559,15 @@ internal sealed class Replica
     {
         switch (input)
         {
-            case SnapshotTaken or SnapshotInstalled:
+            case SnapshotTaken { DropsTrailingEntries: false } taken:
                 // Delete the part of the on-disk log that precedes the first index Raft still keeps.
-                _log.Truncate(_raft.LogStart, isUrgent: input is SnapshotInstalled);
-                if (input is SnapshotInstalled installed && _log.Snapshots.NeedsSuccessor(installed.Snapshot))
+                _log.Truncate(_raft.LogStart, isUrgent: false);
+                _relief.OnSnapshot(_now, taken.Snapshot);
+                break;
+            case SnapshotInstalled installed:
+                _log.Truncate(_raft.LogStart, isUrgent: true);
+                _relief.OnSnapshot(_now, installed.Snapshot);
+                if (_log.Snapshots.NeedsSuccessor(installed.Snapshot))
                 {
                     RequestSnapshot();
                 }

@@ -23,7 +23,7 @@ internal sealed record ReplicaLog(
     /// </summary>
     public void OnTick()
     {
-        if (Truncations.Tick(isUrgent: Space.IsFull || Space.IsBlocked) is { } kept)
+        if (Truncations.Tick(isUrgent: Space.IsFull) is { } kept)
         {
             Writer.Truncate(kept);
             WriterWorker.Wake();
@@ -34,7 +34,7 @@ internal sealed record ReplicaLog(
             SnapshotsWorker.Wake();
         }
 
-        if (Space.IsFull)
+        if (Space.LacksSegment)
         {
             Snapshots.PrepareSegment();
             SnapshotsWorker.Wake();

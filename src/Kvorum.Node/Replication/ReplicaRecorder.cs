@@ -151,7 +151,7 @@ internal sealed class ReplicaRecorder
             isStateDue = _ticks - _stateAt >= _stateTicks;
             FollowReaders();
         }
-        else if (input is ConnectionLost or ConnectionMade or SnapshotTaken
+        else if (input is ConnectionLost or ConnectionMade or SnapshotTaken { DropsTrailingEntries: false }
             && EventDescriptions.Of(input, _names) is { } note)
         {
             Record(note, isHistory: false);

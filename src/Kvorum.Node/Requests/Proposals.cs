@@ -206,9 +206,6 @@ internal sealed class Proposals(
     /// <summary>Whether a batch may still be in flight to the leader, even if its callers have given up.</summary>
     public bool AwaitsLeader => _forwarded.Count > 0 || _hasGivenUp;
 
-    /// <summary>The size of the batch that <see cref="Next"/> returned, in bytes.</summary>
-    public long NextBytes => _current?.Bytes ?? 0;
-
     private long ForwardedBytes => _forwarded.Sum(static batch => batch.Bytes);
 
     /// <summary>

@@ -39,9 +39,12 @@ public sealed class QuotaExceededException(Kv.QuotaExcess excess)
     public override bool IsSafeToRetry => true;
 }
 
-/// <summary>The leader's disk is full; nothing was proposed. Reads continue.</summary>
-public sealed class DiskFullException()
-    : KvorumException("The leader's disk is full. Nothing was proposed; free some space.")
+/// <summary>
+/// The disk of the leader or of most voters is full; nothing was proposed. Reads, deletes and compactions continue.
+/// </summary>
+public sealed class DiskFullException() : KvorumException(
+    "The leader's disk is full, or those of most voters are. Nothing was proposed; free some space, or delete keys and "
+    + "compact.")
 {
     public override bool IsSafeToRetry => true;
 }

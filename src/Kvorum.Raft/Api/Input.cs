@@ -68,7 +68,14 @@ public sealed record Applied(LogIndex Index) : Input;
 public sealed record CommitInterest(bool AwaitsCommits) : Input;
 
 /// <summary>A snapshot of this replica's own state is durable; the log before it is no longer needed.</summary>
-public sealed record SnapshotTaken(SnapshotDescriptor Snapshot) : Input;
+public sealed record SnapshotTaken(SnapshotDescriptor Snapshot) : Input
+{
+    /// <summary>
+    /// Whether to keep none of the <see cref="RaftOptions.TrailingEntries"/>, as when disk space is short. Entries that
+    /// a responsive peer needs still stay. The host may report its newest snapshot again for this purpose.
+    /// </summary>
+    public bool DropsTrailingEntries { get; init; }
+}
 
 /// <summary>A snapshot from the leader is durable and has replaced the state machine's state.</summary>
 public sealed record SnapshotInstalled(SnapshotDescriptor Snapshot) : Input;

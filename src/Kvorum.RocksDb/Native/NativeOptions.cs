@@ -41,6 +41,9 @@ internal sealed partial class NativeOptions
             CompressLastLevel(isZstandard: true);
         }
 
+        // Preallocation would take up to 70 MiB more than a compaction writes, which a flush may need on a full disk.
+        Apply("allow_fallocate=false");
+
         // Sync incrementally, to avoid a long stall at the end of a file.
         rocksdb_options_set_bytes_per_sync(Handle, 1 << 20);
         rocksdb_options_set_info_log_level(Handle, WarningsOnly);
@@ -103,14 +106,15 @@ internal sealed partial class NativeOptions
     /// Before RocksDB 9.2, insert hints corrupt range deletes (rocksdb#12558). This engine's range deletes are safe,
     /// because their keys are shorter than the hint's prefix.
     /// </remarks>
-    private unsafe void TuneWriteBuffers()
+    private void TuneWriteBuffers() => Apply(
+        "memtable_prefix_bloom_size_ratio=0.02;memtable_whole_key_filtering=true;"
+        + $"memtable_insert_with_hint_prefix_extractor=fixed:{Keys.PrefixBytes}");
+
+    /// <summary>Sets options that have no function in the C API.</summary>
+    private unsafe void Apply(string text)
     {
         byte* error = null;
-        Native.rocksdb_get_options_from_string(
-            Handle,
-            "memtable_prefix_bloom_size_ratio=0.02;memtable_whole_key_filtering=true;"
-            + $"memtable_insert_with_hint_prefix_extractor=fixed:{Keys.PrefixBytes}",
-            Handle, &error);
+        Native.rocksdb_get_options_from_string(Handle, text, Handle, &error);
         Status.Check(error, "its options");
     }
 

@@ -4,7 +4,8 @@ namespace Kvorum.Server;
 internal static class DiskFindings
 {
     public const string FreeSpace =
-        "Free space on that file system; the node resumes automatically. Never delete files in the data directory.";
+        "Free space on that file system, or delete keys and compact; the node resumes automatically. Never delete "
+        + "files in the data directory.";
 
     /// <summary>The minimum number of syncs needed to judge a disk.</summary>
     private const int SyncsMin = 20;

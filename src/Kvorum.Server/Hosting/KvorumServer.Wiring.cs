@@ -38,6 +38,7 @@ public sealed partial class KvorumServer
         var logger = loggers.CreateLogger<KvorumServer>();
         options = await Task.Run(() => NodeStart.Prepare(OptionCheck.Resolve(options), logger, cancel), cancel)
             .ConfigureAwait(false);
+        options = SegmentSize.Fit(options);
         var (bytes, operations) = RequestLimits.Of(options);
         if (bytes < options.RequestBytesMax || operations < options.TxnOperationsMax)
         {

@@ -87,6 +87,9 @@ public sealed partial class Wal : IDisposable
     /// <summary>Whether <see cref="PrepareNextSegment"/> has work to do.</summary>
     public bool NeedsNextSegment => _files.NeedsSpare;
 
+    /// <summary>The size of the segment that <see cref="PrepareNextSegment"/> would create.</summary>
+    public long NextSegmentBytes => _files.NextBytes;
+
     /// <summary>Opens and verifies the log. A torn final write is discarded, and any other corruption throws.</summary>
     /// <exception cref="WalCorruptException">
     /// A record in the middle of the log is corrupt. Nothing was changed on disk.

@@ -65,6 +65,17 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         }
     }
 
+    public long NextBytes
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return options.SegmentBytesOf(_nextSequence);
+            }
+        }
+    }
+
     public string PathOf(string name) => Path.Combine(directory, name);
 
     /// <summary>

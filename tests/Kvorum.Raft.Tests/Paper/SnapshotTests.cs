@@ -24,6 +24,25 @@ public sealed class SnapshotTests
         Assert.Equal(EntryId.Start, node.LogStart);
     }
 
+    [Fact]
+    public void Trailing_entries_are_dropped_on_request_once_no_responsive_peer_needs_them()
+    {
+        var node = Leader(term: 1, log: [1, 1, 1, 1, 1]);
+        node.Step(new Persisted(new WriteId(2)));
+        node.Step(new Receive(Messages.Accept(2, 2, 6)));
+        node.Step(new Receive(Messages.Accept(3, 2, 3)));
+        node.Step(new Applied(new LogIndex(6)));
+        node.Step(new SnapshotTaken(Five));
+        Assert.Equal(EntryId.Start, node.LogStart);
+
+        node.Step(new SnapshotTaken(Five) { DropsTrailingEntries = true });
+        Assert.Equal(Id(1, 3), node.LogStart);
+
+        node.Step(new Receive(Messages.Accept(3, 2, 6)));
+        node.Step(new SnapshotTaken(Five) { DropsTrailingEntries = true });
+        Assert.Equal(Id(1, 5), node.LogStart);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
