@@ -233,7 +233,7 @@ public sealed partial class KvorumNode
         Auth = _auth,
         Restart = _restart,
         AppliedFile = appliedFile,
-        Memory = _options.Memory,
+        Options = _options,
         Marks = Marks,
         IsStateCaptured = () => _running?.Log.Snapshots.HoldsState == true,
         Observer = _options.Observer,

@@ -49,6 +49,29 @@ public sealed class HistoryTrimTests
     }
 
     [Fact]
+    public async Task A_smaller_member_makes_room_for_the_live_data_that_it_catches_up_with_but_not_for_history()
+    {
+        var sizing = new MemorySizing(allowedBytes: 2 * Quota, ceilingBytes: 1024 * MiB, hasDefaultQuota: true);
+        var isLimited = false;
+        await using var cluster = await TestCluster.StartAsync(3, options =>
+            isLimited && options.Node == 3 ? options with { EngineBytesMax = Quota, Sizing = sizing } : options);
+        await cluster.StopAsync(3);
+        var leader = await cluster.LeaderAsync();
+        await OverwriteAsync(leader, 16 * MiB, keys: 420);
+
+        isLimited = true;
+        cluster.Start(3);
+        await TestCluster.UntilAsync("the size", () => sizing.IsSettled);
+        var size = sizing.Size;
+        await OverwriteAsync(cluster[3], 10 * MiB, keys: 500);
+
+        Assert.InRange(size.DefaultQuotaBytes, 13 * MiB, 14 * MiB);
+        Assert.Equal(size, sizing.Size);
+        await TestCluster.UntilAsync("room", () => cluster[3].Status.DataBytes <= size.DefaultQuotaBytes);
+        Assert.Empty(cluster[3].Status.Alarms);
+    }
+
+    [Fact]
     public async Task A_client_that_compacts_by_itself_notices_no_trim()
     {
         await using var cluster = await TestCluster.StartAsync(1, options => options with { EngineBytesMax = Quota });

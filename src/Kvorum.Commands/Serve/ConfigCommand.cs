@@ -20,6 +20,7 @@ internal static class ConfigCommand
         var options = new SettingOptions(command, isShown: _ => true);
         command.SetAction(parsed =>
         {
+            ProcessMemory.TakeControl();
             var warnings = new List<string>();
             try
             {

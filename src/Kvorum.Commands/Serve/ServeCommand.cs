@@ -21,6 +21,7 @@ internal static class ServeCommand
         command.Add(exitWhenStdinCloses);
         command.SetAction((parsed, _) =>
         {
+            Server.ProcessMemory.TakeControl();
             var warnings = new List<string>();
             var isChild = parsed.GetValue(exitWhenStdinCloses);
             return OperatingSystem.IsWindows() && WindowsService.IsStartedAsOne

@@ -277,9 +277,15 @@ public sealed record NodeOptions
     /// </summary>
     internal int SupportedVersion { get; init; } = ClusterVersion.Latest;
 
+    /// <summary>Changes the memory limit and the default quota while the node runs; null to keep them.</summary>
+    internal MemorySizing? Sizing { get; init; }
+
     internal long ElectionMicroseconds => TickInterval.Ticks * ElectionTicks / TimeSpan.TicksPerMicrosecond;
 
-    internal MemoryShares Memory => new(MemoryBytesMax, EngineBytesMax, ReducesQuota);
+    /// <summary>The current shares. With a <see cref="Sizing"/>, they can change once the replica runs.</summary>
+    internal MemoryShares Memory => Sizing?.Apply(ConfiguredMemory) ?? ConfiguredMemory;
+
+    private MemoryShares ConfiguredMemory => new(MemoryBytesMax, EngineBytesMax, ReducesQuota);
 
     /// <summary>The members of a new cluster or, for a joining node, the existing members to contact.</summary>
     internal IReadOnlyList<MemberAddress> Initial => InitialMembers.Count > 0

@@ -89,7 +89,7 @@ internal sealed class Applier
 
     public required AppliedFile AppliedFile { get; init; }
 
-    public required MemoryShares Memory { get; init; }
+    public required NodeOptions Options { get; init; }
 
     public required LogMarks Marks { get; init; }
 
@@ -99,7 +99,7 @@ internal sealed class Applier
     public required Func<bool> IsStateCaptured { get; init; }
 
     /// <summary>Whether an in-memory state exceeds its share of memory. Thread-safe.</summary>
-    public bool IsShortOfMemory => StateBytes > Memory.At(_machine.ClusterVersion).StateBytes;
+    public bool IsShortOfMemory => StateBytes > Options.Memory.At(_machine.ClusterVersion).StateBytes;
 
     private long StateBytes => _machine.Engine.KeepsRecords ? 0 : _machine.Engine.BytesUsed;
 
@@ -469,8 +469,14 @@ internal sealed class Applier
         using var body = _snapshots.OpenBody(snapshot);
         var members = MembershipCodec.Encode(snapshot.Membership);
         Readable.Load(
-            () => _machine.Restore(body.Read, snapshot.LastIncluded.Term, members),
-            discardsFirst: StateBytes > Memory.ReplacedStateBytes);
+            () => _machine.Restore(Read, snapshot.LastIncluded.Term, members),
+            discardsFirst: StateBytes > Options.Memory.ReplacedStateBytes);
+
+        int Read(Span<byte> buffer)
+        {
+            Options.Sizing?.Loading();
+            return body.Read(buffer);
+        }
     }
 
     private void Report()

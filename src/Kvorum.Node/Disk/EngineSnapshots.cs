@@ -41,8 +41,9 @@ internal static class EngineSnapshots
     /// <summary>
     /// Restores the state machine from the newest snapshot, unless the engine is already at least as new.
     /// </summary>
+    /// <param name="loading">Called before each read of the snapshot.</param>
     /// <exception cref="EngineCorruptException">The engine lacks entries that the log no longer has.</exception>
-    public static void Restore(KvMachine machine, SnapshotStore snapshots)
+    public static void Restore(KvMachine machine, SnapshotStore snapshots, Action? loading = null)
     {
         if (snapshots.Newest is not { } snapshot || snapshot.LastIncluded.Index <= machine.Applied)
         {
@@ -56,6 +57,7 @@ internal static class EngineSnapshots
             machine.Restore(
                 buffer =>
                 {
+                    loading?.Invoke();
                     var read = body.Read(buffer);
                     isWithoutBody &= read == 0;
                     return read;

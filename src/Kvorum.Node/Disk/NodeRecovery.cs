@@ -126,7 +126,7 @@ internal sealed class NodeRecovery : IDisposable
             {
                 _wal = wal,
             };
-            EngineSnapshots.Restore(machine, snapshots);
+            EngineSnapshots.Restore(machine, snapshots, options.Sizing?.Loading);
             if (wal is not null)
             {
                 recovery.Recover(directory.Identity, wal, log);

@@ -19,8 +19,6 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
     /// <summary>The bytes that deleting a key of typical length adds to the state.</summary>
     private const int TombstoneBytes = 128;
 
-    private readonly MemoryShares _shares = options.Memory;
-
     /// <summary>
     /// How much memory client connections and requests use or are about to use, out of the memory that they share with
     /// the store. The server sets this value. Thread-safe.
@@ -32,7 +30,7 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
     /// allowance for history.
     /// </summary>
     public long KeptBytes => machine.BytesUsed - machine.Engine.HistoryBytes
-        + Math.Min(MemoryShares.HistoryBytesMin, _shares.BytesMax / 16);
+        + Math.Min(MemoryShares.HistoryBytesMin, options.Memory.BytesMax / 16);
 
     /// <summary>Returns the most memory that a defragmented engine needs for this much data.</summary>
     public static long WithWaste(long dataBytes) => (dataBytes / 8 * 9) + WasteBytesMin;
@@ -49,7 +47,8 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
         var bytes = BytesOf(raft);
         if (engine.KeepsRecords || raft.IsReceivingSnapshot)
         {
-            var left = bytes - (engine.KeepsRecords ? 0 : Math.Max(engine.BytesUsed, _shares.DefaultStateBytes));
+            var left = bytes
+                - (engine.KeepsRecords ? 0 : Math.Max(engine.BytesUsed, options.Memory.DefaultStateBytes));
             return (left, left);
         }
 
@@ -74,16 +73,17 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
         }
 
         var bytes = BytesOf(raft) - claimed;
-        return bytes >= _shares.DefaultStateBytes ? bytes : bytes - (machine.Engine.KeyCount * TombstoneBytes);
+        return bytes >= options.Memory.DefaultStateBytes ? bytes : bytes - (machine.Engine.KeyCount * TombstoneBytes);
     }
 
-    private long BytesOf(RaftNode raft) =>
-        _shares.SharedBytes(peers: raft.Membership.Members.Count - 1) - machine.LeaseBytes - machine.SessionBytes;
+    private long BytesOf(RaftNode raft) => options.Memory.SharedBytes(peers: raft.Membership.Members.Count - 1)
+        - machine.LeaseBytes - machine.SessionBytes;
 
     /// <summary>
     /// Adds headroom for tombstones to the engine's size. A single range delete can add a tombstone for every key, and
     /// a replica cannot refuse a committed entry.
     /// </summary>
     private long WithTombstones(long engineBytes) => Math.Max(
-        engineBytes, Math.Min(engineBytes + (machine.Engine.KeyCount * TombstoneBytes), _shares.DefaultStateBytes));
+        engineBytes,
+        Math.Min(engineBytes + (machine.Engine.KeyCount * TombstoneBytes), options.Memory.DefaultStateBytes));
 }

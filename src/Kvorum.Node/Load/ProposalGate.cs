@@ -32,7 +32,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     private const string SharedAccount = "\n";
 
     private readonly Lock _lock = new();
-    private readonly MemoryShares _memory = options.Memory;
+
+    /// <summary>It stays as at the start, like the limit on results that the state machine applies.</summary>
+    private readonly long _responseBytesMax = options.Memory.ResponseBytes;
 
     /// <summary>
     /// The bytes by which the writes in flight will grow the state, per account (see <see cref="AccountOf"/>).
@@ -47,21 +49,23 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     /// Whether a delete must be checked against the available memory. A delete adds one tombstone per key, which can
     /// double the size of an in-memory store.
     /// </summary>
-    private bool CountsTombstones => !machine.Engine.KeepsRecords && Quota < _memory.DeletingStateBytes
-        && HeldBytes > _memory.DeletingStateBytes / 2;
+    private bool CountsTombstones => !machine.Engine.KeepsRecords && Quota < Memory.DeletingStateBytes
+        && HeldBytes > Memory.DeletingStateBytes / 2;
+
+    private MemoryShares Memory => options.Memory;
 
     private long Quota => options.QuotaOf(machine);
 
     private long HeldBytes => machine.Engine.BytesUsed + machine.LeaseBytes;
 
-    private long TombstoneSpace => Math.Max(_memory.DeletingStateBytes - HeldBytes, KvLimits.CommandBytesMax);
+    private long TombstoneSpace => Math.Max(Memory.DeletingStateBytes - HeldBytes, KvLimits.CommandBytesMax);
 
     /// <summary>
     /// Whether writes must wait because the in-memory engine is over its memory limit and much of that memory is
     /// garbage. Open readers or background maintenance have yet to release it.
     /// </summary>
     private bool AwaitsMemory => machine.Engine is { KeepsRecords: false, BytesUsed: var held } engine
-        && held > _memory.At(machine.ClusterVersion).StateBytes
+        && held > Memory.At(machine.ClusterVersion).StateBytes
         && held > MemoryArbiter.WithWaste(engine.DataBytes);
 
     /// <summary>
@@ -123,9 +127,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         { IsRetry: true } => new(GateAction.AdmitRetry),
         _ when !HasSessionSpace(command, cost) => new(GateAction.RefuseSession),
         { TakesOthersReserve: true } => Refuse(CommandStatus.SpaceExceeded),
-        _ when !cost.ResponseFits(_memory.ResponseBytes) => Refuse(CommandStatus.ResponseTooLarge),
+        _ when !cost.ResponseFits(_responseBytesMax) => Refuse(CommandStatus.ResponseTooLarge),
         _ when cost.TombstoneBytes > TombstoneSpace => TrimOrRefuse(
-            MemoryArbiter.WithoutWaste(_memory.DeletingStateBytes - cost.TombstoneBytes), CommandStatus.DeleteTooLarge),
+            MemoryArbiter.WithoutWaste(Memory.DeletingStateBytes - cost.TombstoneBytes), CommandStatus.DeleteTooLarge),
         _ when cost.LeaseBytes > 0 && !HasLeaseSpace(command) =>
             Refuse(IsGrant(command) ? CommandStatus.TooManyLeases : CommandStatus.SpaceExceeded),
         _ => DecideOnGrowth(command, cost),
@@ -236,18 +240,18 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
     private bool HasSessionSpace(Command command, in CommandCost cost) => command.Session is null
         || machine.SessionBytes
-            <= (cost.ResponseBytes >= ReservedBytesMin ? _memory.SessionPressureBytes : _memory.SessionBytes)
-        || HasReserve(command, machine.SessionBytes, _memory.SessionBytes, static holder => holder.SessionBytes);
+            <= (cost.ResponseBytes >= ReservedBytesMin ? Memory.SessionPressureBytes : Memory.SessionBytes)
+        || HasReserve(command, machine.SessionBytes, Memory.SessionBytes, static holder => holder.SessionBytes);
 
     private bool HasLeaseSpace(Command command) =>
-        machine.LeaseBytes <= (IsGrant(command) ? _memory.LeaseGrantBytes : _memory.LeaseBytes)
-        || HasReserve(command, machine.LeaseBytes, _memory.LeaseBytes, static holder => holder.LeaseBytes);
+        machine.LeaseBytes <= (IsGrant(command) ? Memory.LeaseGrantBytes : Memory.LeaseBytes)
+        || HasReserve(command, machine.LeaseBytes, Memory.LeaseBytes, static holder => holder.LeaseBytes);
 
     /// <summary>
     /// Whether a command attaches keys to a lease while the memory used by leases is already above its limit.
     /// </summary>
     private bool NeedsReserveForKeys(Command command, in CommandCost cost) =>
-        cost.LeaseBytes > 0 && command is Put or Txn && machine.LeaseBytes > _memory.LeaseBytes;
+        cost.LeaseBytes > 0 && command is Put or Txn && machine.LeaseBytes > Memory.LeaseBytes;
 
     /// <summary>
     /// Whether the command attaches keys to another user's lease. The keys' memory is charged to the lease's owner, so
@@ -299,11 +303,11 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     {
         // Limit the growth to a fraction of the free quota, and also to a fixed size, because a lagging follower
         // overestimates the free quota.
-        var growthMax = space == long.MaxValue ? space : Math.Min(space / SpaceDivisor, _memory.ProposalBytes / 2);
+        var growthMax = space == long.MaxValue ? space : Math.Min(space / SpaceDivisor, Memory.ProposalBytes / 2);
         lock (_lock)
         {
             var growthBytes = _growthBytes.GetValueOrDefault(account);
-            if (growthBytes > growthMax || _responseBytes + cost.ResponseBytes > _memory.ResponseBytes
+            if (growthBytes > growthMax || _responseBytes + cost.ResponseBytes > _responseBytesMax
                 || (cost.TombstoneBytes > 0 && _tombstoneBytes + cost.TombstoneBytes > TombstoneSpace))
             {
                 return false;

@@ -119,6 +119,7 @@ internal sealed class Replica
         var role = _raft.Role;
         var leader = _raft.Leader;
 
+        _options.Sizing?.Follow(_options, _state.Machine, _raft, _diagnostics.Status.Current.IsWarm);
         UpdateCommitInterest();
         ProcessInputs(); // Inputs precede ticks, so that after a pause a queued heartbeat prevents an election.
         ProcessTicks(ticks);

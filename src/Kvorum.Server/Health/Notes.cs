@@ -39,27 +39,6 @@ internal static class Notes
         }
     }
 
-    /// <summary>Returns a note if the kernel allows the node less memory than it has sized itself for.</summary>
-    /// <param name="heapBytes">The runtime's heap limit.</param>
-    public static IEnumerable<Note> OfMemory(string node, CgroupMemory cgroup, long heapBytes)
-    {
-        // If the runtime has seen the limit, the heap is three quarters of it, and the node also uses the rest.
-        var sizedBytes = Math.Abs((cgroup.BytesMax / 4 * 3) - heapBytes) < 1 << 20 ? cgroup.BytesMax : heapBytes;
-        var limitBytes = Math.Min(cgroup.BytesMax, cgroup.HighBytes);
-        if (limitBytes < sizedBytes)
-        {
-            yield return new Note(
-                "memory-limit-unseen",
-                $"The node has sized itself for {SizeText.Of(sizedBytes)} of memory, but its cgroup allows "
-                    + $"{SizeText.Of(limitBytes)}. It can be killed or stall as it grows.",
-                "Under systemd, set MemoryMax= instead of MemoryHigh=. From systemd 254, also add a drop-in with "
-                    + "MemoryPressureWatch=skip ('systemctl edit kvorum'). Keep any DOTNET_GCHeapHardLimit at 3/4 of "
-                    + "the limit. Before you restart the node, check that its data fits: the memory engine's default "
-                    + "quota falls to 3/8 of the limit.",
-                [node]);
-        }
-    }
-
     /// <summary>Returns a cluster's notes. One member's limit bounds the history of all.</summary>
     public static IReadOnlyList<Note> Of(IReadOnlyList<NodeReport> nodes) =>
     [

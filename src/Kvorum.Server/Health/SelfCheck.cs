@@ -15,7 +15,7 @@ internal sealed class SelfCheck(
     private readonly long _startedAt = context.Time.GetTimestamp();
     private readonly bool _hadMemberFile = HasMemberFile(context.Options);
     private readonly string[] _replacedData = Notes.ReplacedIn(context.Options.DataPath);
-    private readonly CgroupMemory _cgroup = CgroupMemory.Read("/");
+    private readonly MemoryNotes _memory = new(context.Options, context.Time);
     private readonly GrowthTrend _data = new();
     private readonly GrowthTrend _disk = new();
 
@@ -77,7 +77,7 @@ internal sealed class SelfCheck(
             .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
         string[] replaced = [.. _replacedData.Where(Directory.Exists).Select(path => Path.GetFileName(path))];
         var notes = Notes.OfOneNode(own, context.Options, replaced)
-            .Concat(Notes.OfMemory(own.Name, _cgroup, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes))
+            .Concat(_memory.Of(own.Name))
             .Select(note => note with { ToDo = OptionNames.For(context.Options, note.ToDo) });
         return _forecasts with
         {

@@ -25,6 +25,7 @@ internal enum Job
     MemberSecret,
     MembershipWatch,
     MemoryBudget,
+    MemoryLimit,
     Mirror,
     PeerDial,
     PeerReverseDial,

@@ -22,7 +22,7 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
     private long _lentBytes;
 
     public ContainerLimit()
-        : this(() => (AnonymousBytes(), GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes), ReleaseUnused)
+        : this(() => (AnonymousBytes(), ProcessMemory.HighLoadBytes), ReleaseUnused)
     {
     }
 

@@ -8,6 +8,7 @@ namespace Kvorum.Server;
 /// <remarks>
 /// Once the whole heap is committed, an allocation can fail although much of it is free (see <c>LargeArray</c>).
 /// </remarks>
+/// <param name="heapBytesMax">The heap limit at the start.</param>
 /// <param name="measure">Returns an upper bound of the committed bytes, which is exact after a collection.</param>
 /// <param name="collect">Collects garbage up to a generation. A full collection also returns the free memory.</param>
 internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action<int> collect)
@@ -18,13 +19,15 @@ internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action
     /// </summary>
     private readonly long _headroomBytes = Math.Min(heapBytesMax / 12, 64 << 20);
 
+    /// <summary>Returns the current heap limit, which <see cref="ProcessMemory"/> can change.</summary>
+    private readonly Func<long> _readLimit = () => heapBytesMax;
+
     /// <summary>The smallest measurement since the last full collection.</summary>
     private long _bytesMin;
 
     public HeapHeadroom()
-        : this(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, CommittedBytes, Collect)
-    {
-    }
+        : this(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, CommittedBytes, Collect) =>
+        _readLimit = static () => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     /// <summary>Collects garbage if the heap has grown into its headroom.</summary>
     /// <returns>
@@ -34,7 +37,8 @@ internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action
     public long MakeRoom()
     {
         var bytes = measure();
-        var threshold = heapBytesMax - _headroomBytes;
+        var bytesMax = _readLimit();
+        var threshold = bytesMax - _headroomBytes;
         var step = _headroomBytes / 4;
         _bytesMin = Math.Min(_bytesMin, bytes);
 
@@ -53,7 +57,7 @@ internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action
 
         collect(GC.MaxGeneration);
         _bytesMin = measure();
-        var freeBytes = heapBytesMax - _bytesMin;
+        var freeBytes = bytesMax - _bytesMin;
         return freeBytes < (2 * _headroomBytes) - step ? (3 * _headroomBytes) - freeBytes : 0;
     }
 

@@ -28,7 +28,7 @@ internal sealed record ServerContext(
     /// </summary>
     public Task RunBudgetAsync(CancellationToken stop)
     {
-        var isFixed = Options.IsEmbedded || Options.BudgetBytes != ServerLimits.BudgetBytesDefault;
+        var isFixed = Options.IsEmbedded || Options.BudgetBytes != ServerLimits.BudgetBytesOf(Options.HeapBytes);
         return Connections.RunAsync(() => isFixed ? null : Gate.LocalNode, stop);
     }
 

@@ -40,8 +40,7 @@ internal sealed record RequestLimits(int RequestBytes, int TxnOperations)
     /// <summary>
     /// Returns the configured limits, capped at what the storage formats and this process's memory allow.
     /// </summary>
-    public static RequestLimits Of(ServerOptions options) =>
-        Of(options, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+    public static RequestLimits Of(ServerOptions options) => Of(options, options.HeapBytes);
 
     public static RequestLimits Of(ServerOptions options, long memoryBytes)
     {

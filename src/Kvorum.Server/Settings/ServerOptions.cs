@@ -246,6 +246,9 @@ public sealed record ServerOptions
     /// </summary>
     internal bool IsEmbedded { get; init; }
 
+    /// <summary>The runtime's heap limit when the options were made. Queues and requests are sized for it.</summary>
+    internal long HeapBytes { get; init; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+
     /// <summary>Whether the process runs nothing but this node, so that the node may pause it.</summary>
     internal bool IsAloneInProcess { get; init; }
 

@@ -26,7 +26,9 @@ internal static class NodeSettings
             TickInterval = tick,
             HeartbeatTicks = (int)(options.HeartbeatInterval / tick),
             ElectionTicks = (int)(options.ElectionTimeout / tick),
-            MemoryBytesMax = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes,
+            MemoryBytesMax = options.HeapBytes,
+            Sizing = ProcessMemory.Of(options)?.NewSizing(
+                options.HeapBytes, hasDefaultQuota: options is { Engine: null, EngineBytesMax: null }),
             OpenEngine = options.Engine is { } engine
                 ? () => engine.Open(new EngineOwner(options.DataPath, metadata.ClusterId, metadata.Node))
                 : MemoryEngine.Create,
@@ -34,7 +36,7 @@ internal static class NodeSettings
                 ?? (options.Engine is null ? ServerLimits.EngineBytesDefault : long.MaxValue),
             ReducesQuota = options.Engine is null,
             MachineShareBytes = options is { LocalNodes: > 1, Engine: null, EngineBytesMax: null }
-                ? ServerLimits.MachineShareOf(GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes, options.LocalNodes)
+                ? ServerLimits.MachineShareOf(ProcessMemory.HighLoadBytes, options.LocalNodes)
                 : long.MaxValue,
             FreeDiskBytes = () => DataDisk.FreeBytes(options.DataPath),
             RoundTripInterval = ServerLimits.RoundTripInterval,

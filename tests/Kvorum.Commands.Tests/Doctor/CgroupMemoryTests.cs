@@ -14,6 +14,7 @@ public sealed class CgroupMemoryTests
     [InlineData("0::/", "memory.max=7", 7, None)]
     [InlineData("0::/../a", "memory.max=7", None, None)]
     [InlineData("4:memory:/docker/a\n3:cpu:/b\n0::/", "memory/memory.limit_in_bytes=7", 7, None)]
+    [InlineData("4:cpu,memory:/a/b", "cpu,memory/a/memory.limit_in_bytes=7", 7, None)]
     [InlineData("0::/a", "a/memory.max= memory.high=-1", None, None)]
     [InlineData("unknown", "memory.max=7", None, None)]
     public void The_lowest_limits_of_the_cgroup_and_its_parents_are_read(
@@ -42,5 +43,5 @@ public sealed class CgroupMemoryTests
     [InlineData(16_384 * MiB, None, 8_192 * MiB, false)]
     [InlineData(None, None, 8_192 * MiB, false)]
     public void Only_a_limit_below_the_nodes_size_gets_a_note(long max, long high, long heapBytes, bool isNoted) =>
-        Assert.Equal(isNoted, Notes.OfMemory("n1", new CgroupMemory(max, high), heapBytes).Any());
+        Assert.Equal(isNoted, MemoryNotes.OfFixedHeap("n1", new CgroupMemory(max, high), heapBytes).Any());
 }

@@ -12,6 +12,7 @@ public sealed class PackageTests(Guest guest)
         await DebianPackage.MakeCurrentAsync(site);
         var machine = (await site.BootAsync(1, memoryMiB: 1536))[0];
         await DebianPackage.InstallCurrentAsync(machine);
+        Assert.Equal("", await machine.RunAsync("systemctl show kvorum --property DropInPaths --value"));
         await machine.RunAsync($"systemctl set-property kvorum MemoryMax=256M\n{DebianPackage.Start}");
         await machine.ForwardAsync([2379]);
         var writes = await AcknowledgedWrites.StartAsync(site, url);

@@ -10,6 +10,8 @@ namespace Kvorum.Server;
 /// <param name="HighBytes">Above it, the kernel stalls the process.</param>
 internal sealed record CgroupMemory(long BytesMax, long HighBytes)
 {
+    public long LowestBytes => Math.Min(BytesMax, HighBytes);
+
     /// <param name="root">The root of the file system. A file that is missing or unreadable sets no limit.</param>
     public static CgroupMemory Read(string root)
     {
@@ -20,11 +22,11 @@ internal sealed record CgroupMemory(long BytesMax, long HighBytes)
         // The hierarchy of cgroup v2 names no controller. A path with ".." is outside of the visible hierarchy.
         long Lowest(string controller, string file) => (
             from fields in groups
-            where fields.Length == 3 && fields[1] == controller
+            where fields.Length == 3 && fields[1].Split(',').Contains(controller)
             let names = fields[2].Split('/', StringSplitOptions.RemoveEmptyEntries)
             where !names.Contains("..")
             from depth in Enumerable.Range(0, names.Length + 1)
-            from line in LinesOf(Path.Join([root, "sys/fs/cgroup", controller, .. names[..depth], file]))
+            from line in LinesOf(Path.Join([root, "sys/fs/cgroup", fields[1], .. names[..depth], file]))
             select BytesOf(line)).Append(long.MaxValue).Min();
     }
 
