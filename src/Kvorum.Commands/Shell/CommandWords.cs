@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using Kvorum.Commands.Transactions;
 
 namespace Kvorum.Commands.Shell;
 
@@ -17,8 +18,6 @@ internal readonly record struct CommandWord(string Text, int Start, int End, boo
 /// <param name="Problem">The syntax error to show to the user; null if there is none.</param>
 internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Problem)
 {
-    private const int UnicodeDigits = 4;
-
     public static CommandWords Read(string line)
     {
         var words = new List<CommandWord>();
@@ -90,13 +89,13 @@ internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Pr
         var quote = line[at++];
         while (at < line.Length && line[at] != quote)
         {
-            if (quote == '"' && line[at] == '\\')
-            {
-                ReadEscape(line, ref at, text);
-            }
-            else
+            if (quote != '"' || line[at] != '\\')
             {
                 text.Append(line[at++]);
+            }
+            else if (!TryReadEscape(line, ref at, text))
+            {
+                return $"The escape at column {at + 1} is half of a surrogate pair, which is no character.";
             }
         }
 
@@ -113,7 +112,8 @@ internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Pr
     }
 
     /// <summary>Reads an escape sequence. An unknown one is kept literally, so C:\data is unchanged.</summary>
-    private static void ReadEscape(string line, ref int at, StringBuilder text)
+    /// <returns>False for an unpaired surrogate, which UTF-8 cannot hold.</returns>
+    private static bool TryReadEscape(string line, ref int at, StringBuilder text)
     {
         var next = at + 1 < line.Length ? line[at + 1] : '\0';
         var plain = next switch { '"' => '"', '\\' => '\\', 'n' => '\n', 'r' => '\r', 't' => '\t', _ => '\0' };
@@ -121,25 +121,21 @@ internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Pr
         {
             text.Append(plain);
             at += 2;
+            return true;
         }
-        else if (next == 'u' && TryReadHexadecimal(line.AsSpan(at + 2), out var letter))
-        {
-            text.Append(letter);
-            at += 2 + UnicodeDigits;
-        }
-        else
+
+        if (TxnEscape.CodeUnitOf(line.AsSpan(at)) is null)
         {
             text.Append(line[at++]);
+            return true;
         }
-    }
 
-    private static bool TryReadHexadecimal(ReadOnlySpan<char> digits, out char letter)
-    {
-        var code = (ushort)0;
-        var isCode = digits.Length >= UnicodeDigits && ushort.TryParse(
-            digits[..UnicodeDigits], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out code);
-        letter = (char)code;
-        return isCode;
+        Span<byte> bytes = stackalloc byte[TxnEscape.BytesMax];
+        var (read, written) = TxnEscape.Decode(line.AsSpan(at), bytes);
+        Span<char> letters = stackalloc char[2];
+        text.Append(letters[..Encoding.UTF8.GetChars(bytes[..written], letters)]);
+        at += read;
+        return read > 0;
     }
 
     private static string? ReadBrackets(string line, ref int at, StringBuilder text)

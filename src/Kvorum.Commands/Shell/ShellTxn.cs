@@ -51,7 +51,7 @@ internal static class ShellTxn
                     + "keys and values that are one of these words.");
             }
 
-            parts[part].Add($"{line[words[start].Start..words[at - 1].End]}\n");
+            parts[part].Add(TextOf(line, words.AsSpan(start..at), isCondition: part == 0));
             part = keyword switch { "then" => 1, "else" => 2, _ => part };
             start = at + 1;
         }
@@ -59,5 +59,25 @@ internal static class ShellTxn
         return parts[1].Count + parts[2].Count > 0
             ? string.Join('\n', parts.Select(lines => string.Concat(lines)))
             : throw new UsageException("txn: expected 'then' and an operation after the conditions.");
+    }
+
+    /// <summary>
+    /// Returns a condition or an operation as typed. Only JSON values get quotes, because their spaces end no word in
+    /// the shell.
+    /// </summary>
+    private static string TextOf(string line, ReadOnlySpan<CommandWord> words, bool isCondition)
+    {
+        var text = new StringBuilder();
+        var copied = words[0].Start;
+        foreach (var word in isCondition ? words[^1..] : words)
+        {
+            if (word is { IsQuoted: false, Text: ['{' or '[', .., '}' or ']'] })
+            {
+                text.Append(line.AsSpan(copied..word.Start)).Append(CommandWords.Quote(word.Text, always: true));
+                copied = word.End;
+            }
+        }
+
+        return text.Append(line.AsSpan(copied..words[^1].End)).Append('\n').ToString();
     }
 }

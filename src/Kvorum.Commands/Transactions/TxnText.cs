@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Globalization;
 using System.Text;
 using Kvorum.Client;
@@ -11,6 +12,13 @@ namespace Kvorum.Commands.Transactions;
 /// </summary>
 internal sealed class TxnText
 {
+    private const string WordEnds = " \t\r\n";
+    private const string KeyEnds = $"{WordEnds})";
+
+    /// <summary>In a condition, etcdctl also takes Go's raw strings.</summary>
+    private const string ConditionQuotes = "\"'`";
+
+    private readonly ArrayBufferWriter<byte> _word = new();
     private readonly string _text;
     private int _at;
 
@@ -77,7 +85,9 @@ internal sealed class TxnText
         }
 
         _at++;
-        var key = ReadWord(end: ')');
+        SkipSpaces();
+        var key = ReadWord(KeyEnds, ConditionQuotes);
+        SkipSpaces();
         Expect(!IsAtEnd && _text[_at] == ')' && key.Length > 0, "a key and )");
         _at++;
         SkipSpaces();
@@ -92,7 +102,7 @@ internal sealed class TxnText
         SkipSpaces();
         var valueStart = _at;
         Expect(!IsAtLineEnd, "a value to compare with");
-        var value = ReadWord();
+        var value = ReadWord(quotes: ConditionQuotes);
         return target switch
         {
             "c" or "create" => Condition.CreateRevision(key, Number(), how),
@@ -166,96 +176,60 @@ internal sealed class TxnText
     }
 
     /// <summary>
-    /// Reads one word, up to an unquoted <paramref name="end"/>. Double quotes allow escapes; single quotes are
-    /// literal.
+    /// Reads one word. As in etcdctl, a quote has a meaning only as its first character: double quotes allow Go's
+    /// escapes, and other quotes are literal.
     /// </summary>
-    private Bytes ReadWord(char end = ' ')
+    /// <param name="ends">The characters that may follow the word.</param>
+    /// <param name="quotes">The characters that open a quoted word.</param>
+    private Bytes ReadWord(string ends = WordEnds, string quotes = "\"'")
     {
-        var word = new MemoryStream();
-        while (!IsAtLineEnd && _text[_at] != end && !(end == ' ' && _text[_at] == '\t'))
+        if (!IsAtEnd && quotes.Contains(_text[_at], StringComparison.Ordinal))
         {
-            var quote = _text[_at];
-            if (quote is not ('"' or '\''))
-            {
-                var length = char.IsHighSurrogate(quote) && _at + 1 < _text.Length ? 2 : 1;
-                word.Write(Encoding.UTF8.GetBytes(_text, _at, length));
-                _at += length;
-                continue;
-            }
+            var quoted = ReadQuoted();
+            Expect(IsAtEnd || ends.Contains(_text[_at], StringComparison.Ordinal), "the word to end at its quote");
+            return quoted;
+        }
 
-            var start = _at++;
-            while (!IsAtLineEnd && _text[_at] != quote)
-            {
-                ReadQuoted(word, hasEscapes: quote == '"');
-            }
+        var rest = _text.AsSpan(_at);
+        var word = rest.IndexOfAny(ends) is >= 0 and var length ? rest[..length] : rest;
 
-            if (IsAtLineEnd)
+        // etcdctl splits a word at a form feed, and drops any white space at the end of a line.
+        Expect(!word.Contains('\f') && word.TrimEnd().Length == word.Length, "quotes around a word with white space");
+        _at += word.Length;
+        var bytes = new byte[Encoding.UTF8.GetByteCount(word)];
+        Encoding.UTF8.GetBytes(word, bytes);
+        return bytes;
+    }
+
+    private Bytes ReadQuoted()
+    {
+        var start = _at;
+        var quote = _text[start];
+        ReadOnlySpan<char> stops = [quote, quote == '"' ? '\\' : quote, '\r', '\n'];
+        _word.ResetWrittenCount();
+        _at++;
+        while (true)
+        {
+            var rest = _text.AsSpan(_at);
+            var length = rest.IndexOfAny(stops);
+            if (length < 0 || rest[length] is '\r' or '\n')
             {
                 throw SyntaxError($"a closing {quote}", "none", start);
             }
 
-            _at++;
-        }
-
-        return word.ToArray();
-    }
-
-    private void ReadQuoted(MemoryStream word, bool hasEscapes)
-    {
-        if (!hasEscapes || _text[_at] != '\\')
-        {
-            var length = char.IsHighSurrogate(_text[_at]) && _at + 1 < _text.Length ? 2 : 1;
-            word.Write(Encoding.UTF8.GetBytes(_text, _at, length));
+            Encoding.UTF8.GetBytes(rest[..length], _word);
             _at += length;
-            return;
-        }
+            if (rest[length] == quote)
+            {
+                _at++;
+                return _word.WrittenSpan.ToArray();
+            }
 
-        var start = _at;
-        _at++;
-        var escape = ' ';
-        if (!IsAtLineEnd)
-        {
-            escape = _text[_at];
-            _at++;
+            var (read, written) = TxnEscape.Decode(rest[length..], _word.GetSpan(TxnEscape.BytesMax));
+            Expect(read > 0, TxnEscape.Forms);
+            _word.Advance(written);
+            _at += read;
         }
-
-        switch (escape)
-        {
-            case 'n':
-                word.WriteByte((byte)'\n');
-                break;
-            case 'r':
-                word.WriteByte((byte)'\r');
-                break;
-            case 't':
-                word.WriteByte((byte)'\t');
-                break;
-            case '\\' or '"' or '\'':
-                word.WriteByte((byte)escape);
-                break;
-            case 'x':
-                word.WriteByte((byte)Hexadecimal(2, start));
-                break;
-            case 'u':
-                var code = Hexadecimal(4, start);
-                word.Write(Encoding.UTF8.GetBytes($"{(Rune.IsValid(code) ? new Rune(code) : Rune.ReplacementChar)}"));
-                break;
-            default:
-                throw SyntaxError(@"\n, \r, \t, \\, \"", \xNN or \uNNNN", Rest(start), start);
-        }
-    }
-
-    private int Hexadecimal(int digits, int start)
-    {
-        var text = _text.AsSpan(_at, Math.Min(digits, _text.Length - _at));
-        if (text.Length < digits
-            || !int.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number))
-        {
-            throw SyntaxError($"{digits} hexadecimal digits", Rest(start), start);
-        }
-
-        _at += digits;
-        return number;
     }
 
     private long NumberOf(Bytes value, long min, int start) => NumberOf(value.ToString(), min, start);
