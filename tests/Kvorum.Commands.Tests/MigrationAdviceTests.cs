@@ -14,15 +14,16 @@ public sealed class MigrationAdviceTests
     [InlineData(9, 1.1, 9, true)] // Renewed so often that it never counts down.
     [InlineData(9, 8.0, 7, true)]
     public void A_lease_counts_as_renewed_only_if_its_countdown_cannot_explain_it(
-        int before, double secondsBetween, int after, bool warns)
+        int before, double secondsBetween, int after, bool isRenewed)
     {
         // Each response takes a minute, which proves nothing about the lease.
         var minute = TimeSpan.FromMinutes(1);
         var asked = minute + TimeSpan.FromSeconds(secondsBetween);
         LeaseReading[] later = [new(1, 10, after, asked, asked + minute), new(2, 10, 9, asked, asked + minute)];
 
-        var warning = MigrationAdvice.OfRenewals([new(1, 10, before, TimeSpan.Zero, minute)], later);
+        var refusal = MigrationAdvice.OfRenewals([new(1, 10, before, TimeSpan.Zero, minute)], later);
 
-        Assert.Equal(warns ? true : null, warning?.Contains("source: 0000000000000001. ", StringComparison.Ordinal));
+        Assert.Equal(
+            isRenewed ? true : null, refusal?.Contains("source: 0000000000000001. ", StringComparison.Ordinal));
     }
 }

@@ -23,7 +23,7 @@ internal static class MigrateCommand
     {
         var quiet = new Option<string?>("--quiet-time")
         {
-            Description = "How long the source's revision must stay the same. [default: 500ms]",
+            Description = "How long the source's revision must stay the same, with no lease renewed. [default: 500ms]",
             HelpName = "TIME",
         };
         var command = new Command(

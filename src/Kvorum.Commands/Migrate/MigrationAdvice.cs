@@ -20,7 +20,7 @@ internal static class MigrationAdvice
         + " Kvorum requires a login for member lists and status, as current etcd does. Clients that make these calls "
         + "first, such as Patroni up to 4.1.0, can fail. Try your clients against the target before the cut-over.";
 
-    /// <summary>Returns a warning if any lease was renewed between two readings, and otherwise null.</summary>
+    /// <summary>Returns the refusal if any lease was renewed between two readings, and otherwise null.</summary>
     public static string? OfRenewals(IEnumerable<LeaseReading> earlier, IEnumerable<LeaseReading> later)
     {
         var earlierById = earlier.ToLookup(lease => lease.Id);
@@ -29,7 +29,8 @@ internal static class MigrationAdvice
         var more = renewed.Count > LeasesShownMax ? $" and {renewed.Count - LeasesShownMax} more" : "";
         return renewed.Count == 0
             ? null
-            : $"Warning: leases are still being renewed on the source: {ids}{more}. They expire on the target unless "
-                + "their clients move there.";
+            : $"Leases are still being renewed on the source: {ids}{more}. It is not quiet, and a lock could get a "
+                + "holder on each side, so the target stays closed. Stop all of the source's clients and run the "
+                + "cut-over again.";
     }
 }

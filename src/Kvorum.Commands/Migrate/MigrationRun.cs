@@ -59,7 +59,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
 
     /// <summary>
     /// Completes the copy and the comparison. If the source's revision then stays unchanged for
-    /// <paramref name="quietTime"/>, it opens the target for writes.
+    /// <paramref name="quietTime"/>, and no lease is renewed meanwhile, it opens the target for writes.
     /// </summary>
     public async Task CutOverAsync(TimeSpan quietTime, CancellationToken cancel)
     {
@@ -72,11 +72,17 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         for (var attempt = 1; status.Migration is { RefusesWrites: true }; attempt++)
         {
             var revision = await SourceRevisionAsync(cancel).ConfigureAwait(false);
-            var quiet = Task.Delay(quietTime, cancel);
-            var sample = source.SampleLeasesAsync(quietTime, cancel);
+            var quiet = ReadLeasesAndWaitAsync(quietTime, cancel);
             await Task.WhenAll(quiet, CatchUpAsync(revision, cancel), UpdateAuthAsync(mustBeExact: true, cancel))
                 .ConfigureAwait(false);
             var leases = await source.ReadLeasesAsync(cancel).ConfigureAwait(false);
+
+            // Do not try again after a renewal, because the next attempt could fall between two of them.
+            if (MigrationAdvice.OfRenewals(await quiet.ConfigureAwait(false), leases) is { } refusal)
+            {
+                throw new CommandFailedException(ExitCode.Failed, refusal);
+            }
+
             // Changes of users and roles do not raise the revision, so check them again.
             await UpdateAuthAsync(mustBeExact: false, cancel).ConfigureAwait(false);
             var newest = await SourceRevisionAsync(cancel).ConfigureAwait(false);
@@ -87,10 +93,6 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
                     Leases = Array.ConvertAll(leases, lease => (lease.Id, lease.GrantedSeconds)),
                 };
                 status = await target.ApplyAsync(finish, cancel).ConfigureAwait(false);
-                if (MigrationAdvice.OfRenewals(await sample.ConfigureAwait(false), leases) is { } warning)
-                {
-                    progress.PrintLine(warning);
-                }
             }
             else if (attempt == QuietAttemptsMax)
             {
@@ -103,6 +105,14 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
 
         await ReportFinishedAsync(cancel).ConfigureAwait(false);
         progress.PrintLine(MigrationAdvice.StopSource);
+    }
+
+    /// <returns>The leases as they were before the wait; none if there is no time in which to see a renewal.</returns>
+    private async Task<LeaseReading[]> ReadLeasesAndWaitAsync(TimeSpan time, CancellationToken cancel)
+    {
+        var leases = time > TimeSpan.Zero ? await source.ReadLeasesAsync(cancel).ConfigureAwait(false) : [];
+        await Task.Delay(time, cancel).ConfigureAwait(false);
+        return leases;
     }
 
     /// <summary>Starts the migration and copies a snapshot, skipping the work that is already done.</summary>

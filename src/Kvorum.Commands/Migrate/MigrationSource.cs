@@ -102,27 +102,6 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
         }
     }
 
-    /// <summary>Reads one lease after another, for at most the given time. It stops at the first error.</summary>
-    public async Task<List<LeaseReading>> SampleLeasesAsync(TimeSpan time, CancellationToken cancel)
-    {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        end.CancelAfter(time);
-        var leases = new List<LeaseReading>();
-        try
-        {
-            foreach (var id in await _client.ListLeasesAsync(cancel: end.Token).ConfigureAwait(false))
-            {
-                leases.Add(await ReadLeaseAsync(_client, id, end.Token).ConfigureAwait(false));
-            }
-        }
-        catch (Exception e) when (e is KvorumClientException or OperationCanceledException)
-        {
-            // The sample only serves a warning, which must not delay or fail a cut-over.
-        }
-
-        return leases;
-    }
-
     /// <summary>Lists every lease with its granted TTL.</summary>
     public Task<LeaseReading[]> ReadLeasesAsync(CancellationToken cancel) => OnCurrentMemberAsync(
         async member =>

@@ -115,7 +115,7 @@ public sealed class MigrateTests
     }
 
     [Fact]
-    public async Task Clients_that_log_in_late_or_still_renew_a_lease_get_warnings()
+    public async Task Clients_that_log_in_late_get_a_warning_and_a_renewal_keeps_the_target_closed()
     {
         using var etcd = await EtcdProcess.StartAsync("--bcrypt-cost=4");
         using var source = Connect(etcd.ClientUrl, "root", "secret");
@@ -136,12 +136,15 @@ public sealed class MigrateTests
                 .. rest,
             ]);
 
-            Assert.Equal(0, cutOver.ExitCode);
+            Assert.Equal(1, cutOver.ExitCode);
             Assert.Contains($"renewed on the source: {held:x16}. ", cutOver.Errors);
-            Assert.EndsWith(MigrationAdvice.StopSource, cutOver.Errors);
+            using var target = Connect(cluster.Nodes[0].ClientUrl, "root", "secret");
+            await Assert.ThrowsAsync<KvorumRefusedException>(() => target.PutAsync("early", "1"));
+
+            // Leases that only count down do not stop it.
+            await RunAsync(0, "The target is open", ["migrate", "cut-over", "--from", etcd.ClientUrl, .. rest]);
 
             // The target requires the login, as a current etcd does.
-            using var target = Connect(cluster.Nodes[0].ClientUrl, "root", "secret");
             using var strict = new MigrationSource(target.Options);
             Assert.False(await strict.ListsMembersWithoutLoginAsync(default));
         });

@@ -57,7 +57,8 @@ internal static class FromEtcd
         await deployment.Workload.ProgressAsync();
         await deployment.Workload.PauseAsync(async () =>
         {
-            await Deployment.RunAsync(KvorumProcess.Binary, ["migrate", "cut-over", .. both]);
+            // The application keeps renewing its leases, and follows its address to Kvorum.
+            await Deployment.RunAsync(KvorumProcess.Binary, ["migrate", "cut-over", "--quiet-time=0s", .. both]);
             await etcd.StopAsync();
             await deployment.ServingAsync();
             deployment.Probe.Rules = ProbeRules.Strict;
