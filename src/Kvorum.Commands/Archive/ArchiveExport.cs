@@ -37,16 +37,15 @@ internal sealed class ArchiveExport(RestoreTarget target, ReplayEngine scratch) 
         ReplayEngine? scratch = null;
         try
         {
-            var period = archive.Locate(moment, ArchiveSource.Find, cancel);
             var hasOthers = archive.TimelineName is null
                 && Server.Archive.Timeline.All(archive.Store, cancel).Count > 1;
             var name = $".kvorum-restore-{Server.Archive.ArchiveFormat.HashOf(node.DataPath):x16}";
             scratch = new ReplayEngine(Path.Combine(node.DataPath, name), isOnDisk: node.Engine is not null);
             var replay = new ArchiveReplay(archive, scratch.Engine, cancel);
-            var export = new ArchiveExport(target, scratch) { Timeline = period.Timeline.Name, HasOthers = hasOthers };
+            var export = new ArchiveExport(target, scratch) { HasOthers = hasOthers };
             using (replay.Show("replaying"))
             {
-                replay.Restore(period, moment);
+                export.Timeline = replay.Restore(moment).Timeline.Name;
                 export.Revision = replay.State.Revision;
                 export.Time = replay.Time;
                 export.Write(replay, cancel);

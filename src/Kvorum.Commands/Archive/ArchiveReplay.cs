@@ -27,6 +27,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
 
     private double _done;
     private long _revision;
+    private long _doubtful;
 
     /// <summary>The newest revision that is known to be restorable, and its time.</summary>
     private (long Revision, long Time)? _reached;
@@ -51,12 +52,40 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>A time, in Unix milliseconds, at which the cluster had the replayed <see cref="State"/>.</summary>
     public long Time { get; private set; }
 
+    /// <summary>
+    /// The newest revision that may have been written by the requested time. It is above that of <see cref="State"/> if
+    /// the leader had merged the times of several writes around that time.
+    /// </summary>
+    public long RevisionMax => Math.Max(State.Revision, _doubtful);
+
     /// <summary>Warnings about problems that did not prevent the restore, such as unusable files.</summary>
     public List<string> Warnings { get; } = [];
 
     public ProgressLine Show(string what) => ProgressLine.Bar(
         what, () => Volatile.Read(ref _done),
         () => Volatile.Read(ref _revision) is > 0 and var revision ? $"revision {revision}" : "loading a full backup");
+
+    /// <summary>Finds the period that holds a point in time, and replays it up to that point.</summary>
+    /// <exception cref="ArchiveException">
+    /// The restore is impossible; the message names the nearest restorable points.
+    /// </exception>
+    public Period Restore(PointInTime moment)
+    {
+        Period? period = null;
+        try
+        {
+            period = archive.Locate(moment, ArchiveSource.Find, cancel);
+            Restore(period, moment);
+            return period;
+        }
+        catch (ArchiveException e) when (moment.IsLatest && !e.IsAboutKey
+            && (e.Incomplete ?? period?.Timeline) is { } timeline)
+        {
+            // The file names do not show what works, because an interrupted copy also cuts files short.
+            ReplayNewest(timeline);
+            throw new ArchiveException($"{e.Message} {AdviceFor(timeline)}", e);
+        }
+    }
 
     /// <summary>
     /// Replays the log up to the requested time or revision. Several successive states can have the same revision,
@@ -100,13 +129,14 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
             }
 
             Time = moment.Time ?? (moment.Revision is null ? period.EndTime : Time);
+            _reached = (State.Revision, Time);
         }
         catch (ArchiveException e) when (!e.IsAboutKey)
         {
             var nearest = ArchiveSource.NearestText(
                 _reached, _beyond ?? (next is null ? null : (next.Revision, next.Time)));
-            var causes = string.Join(' ', Warnings.Append(e.Message));
-            throw new ArchiveException($"Cannot restore {moment}: {causes} {nearest}", e);
+            var text = $"Cannot restore {moment}: {string.Join(' ', Warnings.Append(e.Message))}";
+            throw new ArchiveException(moment.IsLatest ? text : $"{text} {nearest}", e);
         }
     }
 
@@ -115,9 +145,36 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// the files that hold no log entries (heartbeat files and gap markers).
     /// </summary>
     /// <returns>The problems found.</returns>
-    public IEnumerable<string> Verify(Survey survey) => survey.Periods.SelectMany(Verify).Concat(
-        survey.Timeline.LogFrom(0, cancel).Where(file => file.IsHeartbeat || file.Kind is ArchiveFileKind.Gap)
-            .Select(ProblemOf).OfType<string>());
+    public IEnumerable<string> Verify(Survey survey)
+    {
+        _reached = null;
+        return survey.Periods.SelectMany(Verify).Concat(
+            survey.Timeline.LogFrom(0, cancel).Where(file => file.IsHeartbeat || file.Kind is ArchiveFileKind.Gap)
+                .Select(ProblemOf).OfType<string>());
+    }
+
+    /// <summary>Says how to restore the newest state that the replay of a timeline has reached.</summary>
+    public string AdviceFor(Timeline timeline) => _reached is { } reached
+        ? $"A restore with --at {reached.Revision} --timeline {timeline.Name} works. "
+            + ArchiveSource.NearestText(reached)
+        : $"Nothing of {timeline.Name} can be restored."
+            + (Timeline.All(archive.Store, cancel).Count > 1 ? " Name another timeline with --timeline." : "");
+
+    /// <summary>Replays the newest period whose full backup can be loaded, as far as its files are whole.</summary>
+    private void ReplayNewest(Timeline timeline)
+    {
+        foreach (var period in timeline.Survey(cancel).Periods.Reverse().TakeWhile(_ => _reached is null))
+        {
+            try
+            {
+                Restore(period, new PointInTime());
+            }
+            catch (ArchiveException e) when (!e.IsAboutKey)
+            {
+                // What was reached before the damage is restorable.
+            }
+        }
+    }
 
     /// <summary>
     /// Verifies one restorable period of the archive by replaying its log from each full backup to the next. Yields the
@@ -137,6 +194,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                     "differs from the state that the log before it gives");
                 Advance(period.Timeline, new PointInTime(), next?.Last ?? period.End.Last);
                 replayed = (State.Index, State.StateHash);
+                _reached = (State.Revision, next?.Time ?? period.EndTime);
             }
             catch (ArchiveException e) when (!e.IsAboutKey)
             {
@@ -297,6 +355,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
             if (mark.Index > State.Index && mark.UntilMilliseconds > moment.Time)
             {
                 _beyond = (mark.Revision, mark.UntilMilliseconds);
+                _doubtful = mark.FromMilliseconds <= moment.Time ? mark.Revision : 0;
                 return mark.IsPrecise || mark.FromMilliseconds > moment.Time || mark.Revision == State.Revision
                     ? false
                     : throw new ArchiveException(

@@ -90,14 +90,20 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
                 + $"{UserInputText.Quote(TimelineName)}.");
         }
 
-        var surveys = named.Select(one => isOutline ? one.Outline(cancel) : one.Survey(cancel));
-        return surveys.Where(one => one.Last is not null).ToList() is [_, ..] found
+        return named.Select(Scan).Where(one => one.Last is not null || one.LacksEnd).ToList() is [_, ..] found
             ? found
             : throw new ArchiveException(
                 $"{location}: expected an archive, found "
                 + (store is DirectoryStore && !Directory.Exists(location) ? "no such directory."
                     : ScheduledBackup.In(location).Count > 0 ? "the snapshot files of a --backup-dir."
                     : "no timeline."));
+
+        Survey Scan(Timeline timeline)
+        {
+            // List the markers before the log, because a running cluster writes them in the opposite order.
+            var marked = EndMarker.All(timeline, cancel) is [.., var newest] ? newest : null;
+            return (isOutline ? timeline.Outline(cancel) : timeline.Survey(cancel)) with { Marked = marked };
+        }
     }
 
     /// <summary>
@@ -134,14 +140,16 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     public static Period Find(IReadOnlyList<Survey> surveys, PointInTime moment)
     {
         Period[] periods = [.. surveys.SelectMany(survey => survey.Periods)];
-        if (moment is { Revision: null, Time: null })
+        if (moment.IsLatest)
         {
-            var newest = surveys.OrderBy(survey => survey.Last?.Time).Last();
+            var newest = surveys.OrderBy(one => one.LacksEnd ? one.Marked?.Time : one.Last?.Time).Last();
             TimelineChoice.RequireSuccessor(newest, surveys, moment);
-            return newest.IsComplete
+            return newest is { IsComplete: true, LacksEnd: false }
                 ? newest.Periods[^1]
-                : throw new ArchiveException(
-                    $"The latest changes cannot be restored. {ProblemsOf(newest).Last()} {Nearest(periods, moment)}");
+                : throw new ArchiveException($"The latest changes cannot be restored. {ProblemsOf(newest).Last()}")
+                {
+                    Incomplete = newest.Timeline,
+                };
         }
 
         Survey[] holding =
@@ -163,8 +171,10 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
 
     /// <summary>The highest revision in any timeline, regardless of <see cref="TimelineName"/>.</summary>
     public long HighestRevision(CancellationToken cancel) => Timeline.All(store, cancel)
-        .SelectMany(timeline => timeline.Fulls(cancel).Append(timeline.Tip(cancel)?.File))
-        .Max(file => file?.Revision) ?? 0;
+        .SelectMany(timeline => timeline.Fulls(cancel).Select(full => full.Revision)
+            .Concat(EndMarker.All(timeline, cancel).Select(marker => marker.Revision))
+            .Append(timeline.Tip(cancel)?.File.Revision ?? 0))
+        .DefaultIfEmpty().Max();
 
     /// <summary>
     /// Describes the files that are missing from an archive timeline, as deduced from the names of the remaining files.
@@ -173,6 +183,16 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     public static IEnumerable<string> ProblemsOf(Survey survey)
     {
         var missing = survey.Breaks.Where(one => !one.IsGap).Select(Describe);
+
+        // An interrupted copy can have every full backup, so that only the log before the later ones is missing.
+        if (survey.Marked is { } marked
+            && (survey.LacksEnd || survey.Breaks.Any(one => one.NextLog is null && one.Before.Last < marked.Last)))
+        {
+            return missing.Append(
+                $"{survey.Timeline.Name} is incomplete, as an interrupted copy is: its log was archived up to "
+                + $"{PointInTime.Text(marked.Revision, marked.Time)}, but the last files are missing.");
+        }
+
         return survey.IsComplete || survey.Breaks is [.., { IsGap: false }]
             ? missing
             : missing.Append(

@@ -47,15 +47,21 @@ internal static class BackupCommand
     {
         using var scratch = options.OpenEngine(parsed);
         var (surveys, backups) = Contents(archive, stop);
-        List<string> problems = [.. surveys.SelectMany(ArchiveSource.ProblemsOf)];
+        List<string> problems = [];
         var replay = new ArchiveReplay(archive, scratch.Engine, stop);
         using (replay.Show("verifying"))
         {
             foreach (var survey in surveys)
             {
+                var known = problems.Count;
                 try
                 {
+                    problems.AddRange(ArchiveSource.ProblemsOf(survey));
                     problems.AddRange(replay.Verify(survey));
+                    if (problems.Count > known)
+                    {
+                        problems[^1] += $" {replay.AdviceFor(survey.Timeline)}";
+                    }
                 }
                 catch (ArchiveException e)
                 {

@@ -22,6 +22,8 @@ internal sealed partial record PointInTime(long? Revision = null, long? Time = n
 
     private static readonly string[] FileNameFormats = ["yyyyMMdd'T'HHmmss'Z'", "yyyyMMdd'T'HHmmssfff'Z'"];
 
+    public bool IsLatest => Revision is null && Time is null;
+
     /// <exception cref="UsageException">The text is not a revision or a time, or is ambiguous.</exception>
     public static PointInTime Parse(string option, string text, TimeProvider clock) =>
         Parse(option, text, clock, Environment.GetEnvironmentVariable("TZ"));

@@ -13,6 +13,9 @@ internal sealed class ArchiveException(string message, Exception? inner = null) 
     /// either.
     /// </summary>
     public bool IsAboutKey { get; init; }
+
+    /// <summary>The timeline whose latest changes cannot be restored, if that is the problem.</summary>
+    public Timeline? Incomplete { get; init; }
 }
 
 /// <summary>The metadata at the start of every archive file's content.</summary>

@@ -11,7 +11,7 @@ internal sealed record ArchiveTarget(
 {
     public ArchiveProgress Progress { get; } = new(Settings.Location, Time, Logger);
 
-    public RetentionClock RetentionClock { get; } = new(Time, Settings.Retention);
+    public RetentionClock RetentionClock { get; } = new(Time);
 
     public LastTimeline LastTimeline { get; } = new(Options.DataPath, Settings.Location);
 

@@ -35,6 +35,7 @@ internal sealed class LogShipper(ArchiveTarget target)
     /// <summary>The last term in which this node was the leader.</summary>
     private ulong _term;
     private Timeline? _timeline;
+    private EndMarkerWriter? _endMarker;
 
     /// <summary>
     /// The newest file of the archive's current timeline. It is null until the files have been listed, and after this
@@ -78,6 +79,7 @@ internal sealed class LogShipper(ArchiveTarget target)
 
         var waiting = hasMore ? Math.Max(0, target.Now - _tip.Time) : 0;
         _progress.OnShipped(_tip, TimeSpan.FromMilliseconds(waiting));
+        _endMarker?.WriteIfDue(_tip, cancel);
         var untilBeat = HeartbeatInterval - target.Time.GetElapsedTime(_writtenAt);
         return hasMore ? PauseMin
             : TimeSpan.FromTicks(Math.Clamp(untilBeat.Ticks, PauseMin.Ticks, target.Settings.Interval.Ticks));
@@ -91,16 +93,23 @@ internal sealed class LogShipper(ArchiveTarget target)
             return;
         }
 
-        ShipAll(cancel);
-        if (target.Node.Status is { Role: NodeRole.Leader } status && status.Term == _term)
+        try
         {
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-            limit.CancelAfter(LastBeatMax);
-            WriteHeartbeat(_tip, limit.Token);
-
-            // WriteHeartbeat writes nothing if another entry was applied in the meantime. Archive that entry, since its
-            // file records the current time just as a heartbeat file would.
             ShipAll(cancel);
+            if (target.Node.Status is { Role: NodeRole.Leader } status && status.Term == _term)
+            {
+                using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+                limit.CancelAfter(LastBeatMax);
+                WriteHeartbeat(_tip, limit.Token);
+
+                // WriteHeartbeat writes nothing if another entry was applied in the meantime. Archive that entry, since
+                // its file records the current time just as a heartbeat file would.
+                ShipAll(cancel);
+            }
+        }
+        finally
+        {
+            _endMarker?.Write(_tip, cancel);
         }
     }
 
@@ -128,6 +137,7 @@ internal sealed class LogShipper(ArchiveTarget target)
             if (_tip is { } tip && _store.Exists(tip.Name, cancel))
             {
                 Ship(tip, target.Node.Marks.After(tip.Last), cancel);
+                _endMarker?.Write(_tip, cancel);
             }
         }
         finally
@@ -161,6 +171,7 @@ internal sealed class LogShipper(ArchiveTarget target)
             : _timeline is { } known && !tips.Exists(one => one.Timeline == known) ? known
             : Timeline.Create(_store, cluster, target.Now);
         _timeline = timeline;
+        _endMarker = new EndMarkerWriter(target, timeline);
         Lineage.RecordReplaced(target, timeline, all.Where(other => other != timeline), own.Tip is null, cancel);
         ArchiveFile file;
         if (own.Tip is { } found)
@@ -361,10 +372,24 @@ internal sealed class LogShipper(ArchiveTarget target)
             return false;
         }
 
+        RecordClockJump(file, cancel);
         _store.Put(file.Name, content, cancel);
         _filesInGroup = file.Folder == _tip?.Folder ? _filesInGroup + 1 : 1;
         _tip = file;
         _writtenAt = target.Time.GetTimestamp();
         return true;
+    }
+
+    /// <summary>Precedes each log file, because the next leader trusts the time of the newest one.</summary>
+    private void RecordClockJump(ArchiveFile file, CancellationToken cancel)
+    {
+        var now = Math.Max(target.Now, file.Time);
+        var expected = target.RetentionClock.Expected;
+        if (now - expected >= ClockJump.MillisecondsMin)
+        {
+            _timeline?.Mark(new ClockJump(target.Node.Marks.Last.Index, expected, now).Name, cancel);
+        }
+
+        target.RetentionClock.ContinueFrom(now);
     }
 }

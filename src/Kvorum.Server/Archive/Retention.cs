@@ -20,8 +20,10 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
     /// <summary>The age at which an unfinished file counts as abandoned. No write takes this long.</summary>
     private static readonly TimeSpan UnfinishedAge = TimeSpan.FromDays(1);
 
-    /// <summary>The oldest moment to retain.</summary>
-    private long Cutoff => now - (long)period.TotalMilliseconds;
+    private long PeriodMilliseconds => (long)period.TotalMilliseconds;
+
+    /// <summary>Nothing after this moment has expired. Nor has all before it, if the clock has jumped.</summary>
+    private long Cutoff => now - PeriodMilliseconds;
 
     /// <summary>
     /// Deletes the timeline's expired files. It keeps the newest full backup from before the retention period, and
@@ -32,8 +34,17 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
     {
         // Ignore backups with a time in the future, because their age is unknown.
         ArchiveFile[] fulls = [.. current.Fulls(cancel).Where(full => full.Time <= now)];
-        if (fulls.TakeWhile(full => full.Time <= Cutoff).LastOrDefault() is { } oldest
+        var jumps = ClockJump.All(current, cancel);
+        var oldest = NewestExpired(fulls, jumps);
+        if (oldest is not null
             && !Delete(current, file => (file.Last, file.Time).CompareTo((oldest.Last, oldest.Time)) < 0))
+        {
+            return false;
+        }
+
+        var obsolete = EndMarker.All(current, cancel).SkipLast(1).Select(marker => marker.Name)
+            .Concat(jumps.Where(jump => jump.Index < oldest?.Last).Select(jump => jump.Name));
+        if (!DeleteMarkers(current, obsolete))
         {
             return false;
         }
@@ -73,7 +84,16 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
                 continue;
             }
 
-            if (!Delete(other, _ => true))
+            var jumps = replaced.Keys.Select(name => Timeline.Parse(current.Store, name)).OfType<Timeline>()
+                .Where(one => one.Name != other.Name).Append(current).SelectMany(one => ClockJump.All(one, cancel));
+            if (ClockJump.Elapsed(last, now, jumps) < PeriodMilliseconds)
+            {
+                continue;
+            }
+
+            // Delete the end markers first, because what remains after an interruption would contradict them.
+            if (!DeleteMarkers(other, EndMarker.All(other, cancel).Select(marker => marker.Name))
+                || !Delete(other, _ => true))
             {
                 return false;
             }
@@ -81,6 +101,43 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
             foreach (var marker in other.Markers(cancel))
             {
                 other.Store.Delete($"{other.Name}/{marker}", cancel);
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// Returns the newest full backup from before the retention period; null if there is none. A backup's age is the
+    /// sum of the intervals between the later ones, without the clock's jumps.
+    /// </summary>
+    private ArchiveFile? NewestExpired(ArchiveFile[] fulls, IReadOnlyList<ClockJump> jumps)
+    {
+        var age = 0L;
+        var next = now;
+        for (var i = fulls.Length - 1; i >= 0; i--)
+        {
+            var full = fulls[i];
+            age += ClockJump.Elapsed(full.Time, next, jumps.Where(jump => jump.Index >= full.Last));
+            next = full.Time;
+            if (age >= PeriodMilliseconds && full.Time <= Cutoff)
+            {
+                return full;
+            }
+        }
+
+        return null;
+    }
+
+    /// <returns>False if the time ran out.</returns>
+    private bool DeleteMarkers(Timeline timeline, IEnumerable<string> markers)
+    {
+        foreach (var marker in markers)
+        {
+            timeline.Store.Delete($"{timeline.Name}/{marker}", cancel);
+            if (!hasTime())
+            {
+                return false;
             }
         }
 

@@ -1,45 +1,37 @@
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// The clock that decides when archive files expire. If the wall clock jumps forward, this clock ignores the jump for a
-/// whole retention period, so that a wrong wall clock cannot expire files early. After that period, the files from
-/// before the jump have expired whether or not the jump was correct. Thread-safe.
+/// The clock that decides when archive files expire. It runs on from the time of the newest log file at the pace of the
+/// monotonic clock. It therefore follows a jump of the wall clock only when the next file is written, by which time the
+/// archive has a record of the <see cref="ClockJump"/>. Thread-safe.
 /// </summary>
-internal sealed class RetentionClock(TimeProvider time, TimeSpan retention)
+internal sealed class RetentionClock(TimeProvider time)
 {
-    private const long JumpMillisecondsMin = 60_000;
-
     private readonly Lock _lock = new();
     private long _trusted = time.GetUtcNow().ToUnixTimeMilliseconds();
     private long _trustedAt = time.GetTimestamp();
 
-    private long Expected => _trusted + (long)time.GetElapsedTime(_trustedAt).TotalMilliseconds;
+    /// <summary>What the wall clock shows if it has not jumped, in Unix milliseconds.</summary>
+    public long Expected
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _trusted + (long)time.GetElapsedTime(_trustedAt).TotalMilliseconds;
+            }
+        }
+    }
 
-    /// <summary>
-    /// Moves the clock back to the time of the newest archive file, in case this node started with a wrong clock.
-    /// </summary>
     public void ContinueFrom(long fileTime)
     {
         lock (_lock)
         {
-            _trusted = Math.Min(Expected, fileTime);
+            _trusted = fileTime;
             _trustedAt = time.GetTimestamp();
         }
     }
 
     /// <returns>Unix milliseconds.</returns>
-    public long Read()
-    {
-        lock (_lock)
-        {
-            var wall = time.GetUtcNow().ToUnixTimeMilliseconds();
-            if (Math.Abs(wall - Expected) < JumpMillisecondsMin || time.GetElapsedTime(_trustedAt) >= retention)
-            {
-                _trusted = wall;
-                _trustedAt = time.GetTimestamp();
-            }
-
-            return Math.Min(wall, Expected);
-        }
-    }
+    public long Read() => Math.Min(time.GetUtcNow().ToUnixTimeMilliseconds(), Expected);
 }

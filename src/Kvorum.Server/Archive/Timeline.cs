@@ -38,6 +38,12 @@ internal sealed record Survey(
     /// restored.
     /// </summary>
     public bool IsComplete => Periods is [.., var period] && period.End.Last >= Last?.Last;
+
+    /// <summary>The timeline's newest end marker; null if it has none, or the markers were not listed.</summary>
+    public EndMarker? Marked { get; init; }
+
+    /// <summary>Whether changes were archived after those of the newest file that is there.</summary>
+    public bool LacksEnd => Marked?.Last > (Last?.Last ?? 0);
 }
 
 /// <summary>The history of one cluster in an archive: a folder named TIME-CLUSTER-RANDOM.</summary>

@@ -101,7 +101,7 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
     {
         using var engine = MemoryEngine.Create();
         var replay = new ArchiveReplay(source, engine, Cancel);
-        replay.Restore(source.Locate(moment, ArchiveSource.Find, Cancel), moment);
+        replay.Restore(moment);
         using var view = replay.State.OpenView();
         return view.TryGet("key"u8, view.Revision, out var row) ? Encoding.UTF8.GetString(row.Value) : null;
     }

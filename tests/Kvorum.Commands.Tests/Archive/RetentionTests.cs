@@ -49,12 +49,12 @@ public sealed class RetentionTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_clock_that_is_ahead_expires_nothing_early(bool isWrongAtStart)
+    public async Task A_clock_that_is_ahead_of_the_newest_file_expires_nothing_early(bool isWrongAtStart)
     {
         _clock.Jump = isWrongAtStart ? 30 * Day : 0;
         var (target, backups) = await StartAsync(95, 97, 99);
+        target.RetentionClock.ContinueFrom(100 * Day);
         _clock.Jump = 30 * Day;
-        target.RetentionClock.ContinueFrom((isWrongAtStart ? 100 : 130) * Day);
 
         backups.Step(Cancel);
         Assert.Equal([95, 97, 99], FullDays);
@@ -62,9 +62,18 @@ public sealed class RetentionTests : IAsyncDisposable
         _clock.Elapsed += 5 * Day;
         backups.Step(Cancel);
         Assert.Equal([97, 99], FullDays);
+    }
 
-        _clock.Elapsed += 2 * Day;
-        Assert.Equal(137 * Day, target.RetentionClock.Read());
+    [Fact]
+    public async Task A_jump_that_was_corrected_does_not_stop_pruning_and_its_record_expires()
+    {
+        var (_, backups) = await StartAsync(70, 80, 90, 99);
+        _timeline.Mark(new ClockJump(1_001, 75 * Day, 30_000 * Day).Name, Cancel);
+
+        backups.Step(Cancel);
+
+        Assert.Equal([90, 99], FullDays);
+        Assert.Empty(ClockJump.All(_timeline, Cancel));
     }
 
     [Fact]

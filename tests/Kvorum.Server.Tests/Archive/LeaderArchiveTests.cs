@@ -55,6 +55,76 @@ public sealed class LeaderArchiveTests : IAsyncDisposable
         Assert.Single(node.Timeline.Fulls(Cancel));
     }
 
+    [Theory]
+    [InlineData(30 * 24, false)]
+    [InlineData(30 * 24, true)]
+    [InlineData(20, true)] // Less than the interval of full backups.
+    public async Task A_jump_of_the_clock_expires_nothing_early_in_later_terms(int hours, bool isDownMeanwhile)
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        _rig.Pass(TimeSpan.FromDays(1), node);
+        var fulls = node.Timeline.Fulls(Cancel);
+        _rig.Pass(TimeSpan.FromDays(6.5), node);
+
+        _rig.Clock.DateShift += TimeSpan.FromHours(hours);
+        for (var restart = 0; restart < 3; restart++)
+        {
+            node = isDownMeanwhile || restart > 0 ? _rig.Attach(node.Server) : node;
+            _rig.Pass(TimeSpan.FromSeconds(5), node);
+            _rig.Pass(TimeSpan.FromMinutes(10), node);
+        }
+
+        Assert.Equal(fulls, node.Timeline.Fulls(Cancel).Take(2));
+        _rig.Pass(TimeSpan.FromDays(0.5), node);
+        Assert.Equal(fulls[1], node.Timeline.Fulls(Cancel)[0]);
+    }
+
+    [Fact]
+    public async Task A_jump_of_the_clock_does_not_expire_a_replaced_timeline()
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        _rig.Clock.DateShift += TimeSpan.FromDays(30);
+        foreach (var key in (byte[])[1, 1, 2, 2])
+        {
+            node = _rig.Attach(node.Server, key: ArchiveRig.Key(key));
+            _rig.Look(1, node);
+            _rig.Pass(TimeSpan.FromMinutes(10), node);
+        }
+
+        Assert.Equal(3, _rig.Timelines.Length);
+        _rig.Expire(node);
+        Assert.Single(_rig.Timelines);
+    }
+
+    [Theory]
+    [InlineData(true, 1)]
+    [InlineData(false, 2)]
+    public async Task End_markers_follow_the_log_and_do_not_pile_up(bool mayDelete, int markers)
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        node.MayDelete = mayDelete;
+        node.BeforePut = () =>
+        {
+            var named = EndMarker.All(node.Timeline, Cancel)[^1].Last;
+            Assert.InRange(named, 0ul, node.Timeline.Tip(Cancel)?.File.Last ?? 0);
+        };
+        for (var i = 0; i < 6; i++)
+        {
+            await node.WriteAsync(bytes: 1);
+            _rig.Pass(TimeSpan.FromSeconds(5), node);
+        }
+
+        var all = EndMarker.All(node.Timeline, Cancel);
+        Assert.Equal((markers, mayDelete ? 8 : 3), (all.Count, all[^1].Revision));
+        await node.WriteAsync(bytes: 1);
+        node.Stop();
+        Assert.Equal(9, EndMarker.All(node.Timeline, Cancel)[^1].Revision);
+
+        node.MayDelete = true;
+        _rig.Pass(TimeSpan.FromMinutes(10), node);
+        Assert.Single(EndMarker.All(node.Timeline, Cancel));
+    }
+
     [Fact]
     public async Task Pruning_removes_an_abandoned_upload_but_not_one_that_may_still_run()
     {
