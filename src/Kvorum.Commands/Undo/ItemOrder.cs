@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using System.Text.RegularExpressions;
 using Kvorum.Client;
@@ -12,6 +13,8 @@ namespace Kvorum.Commands.Undo;
 /// </summary>
 internal sealed partial class ItemOrder
 {
+    private static readonly SearchValues<char> HexDigits = SearchValues.Create("0123456789abcdef");
+
     /// <summary>
     /// The past and current positions of each collection's items. A missing item has no current position.
     /// </summary>
@@ -22,6 +25,12 @@ internal sealed partial class ItemOrder
     /// is identified by its position at the revision being restored.
     /// </summary>
     private readonly Dictionary<Bytes, ListPosition> _firstDisplaced = [];
+
+    /// <summary>The folders in which a key looks like an item only by chance, as one among many hashes does.</summary>
+    private readonly HashSet<Bytes> _foreign = [];
+
+    /// <summary>Whether the key looks like an item of a Kvorum list or queue, with random digits in its id.</summary>
+    public static bool IsOfKvorum(Bytes key) => KvorumItem().IsMatch(NameOf(key)) && !HasState(key);
 
     /// <summary>
     /// Whether the key looks like an item of etcd's Queue recipe, whose keys end in the Unix time in nanoseconds.
@@ -59,6 +68,12 @@ internal sealed partial class ItemOrder
 
     public void Add(KeyValue? then, KeyValue? now)
     {
+        if (then is not null && NameOf(then.Key) is { Length: QueueId.Length } name && !KvorumItem().IsMatch(name)
+            && QueueId.Of(then.Key.Span).State is ItemState.Enqueued && !name.AsSpan().ContainsAnyExcept(HexDigits))
+        {
+            _foreign.Add(then.Key.Span[..^name.Length].ToArray());
+        }
+
         if (then is null || CollectionOf(then, now) is not { } collection)
         {
             return;
@@ -81,7 +96,7 @@ internal sealed partial class ItemOrder
     /// <returns>Whether any collection has such an item.</returns>
     public bool FindDisplaced()
     {
-        foreach (var (collection, items) in _items)
+        foreach (var (collection, items) in _items.Where(one => !_foreign.Contains(one.Key)))
         {
             items.Sort();
             var staying = items.TakeWhile((item, i) => item.Now is not null
@@ -110,10 +125,14 @@ internal sealed partial class ItemOrder
         }
 
         var name = NameOf(then.Key);
-        return KvorumItem().IsMatch(name) || EtcdItem().IsMatch(name)
+        return IsOfKvorum(then.Key) || EtcdItem().IsMatch(name)
             ? new Bytes(then.Key.Memory[..^name.Length])
             : default(Bytes?);
     }
+
+    /// <summary>Whether the key is that of a held or failed queue item, whose id has a lease or a time.</summary>
+    private static bool HasState(Bytes key) =>
+        TakenKeyOf(key) is not null && QueueId.Of(key.Span).State is not ItemState.Enqueued;
 
     private static string NameOf(Bytes key) =>
         Encoding.Latin1.GetString(key.Span[(key.Span.LastIndexOf((byte)'/') + 1)..]);

@@ -21,6 +21,11 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
     /// <summary>The archive's timeline that the keys come from; null for the cluster's own history.</summary>
     public string? Timeline { get; init; }
 
+    /// <summary>
+    /// The newest revision that may have been written by the requested time; null if <c>Revision</c> is certain.
+    /// </summary>
+    public long? RevisionMax { get; init; }
+
     /// <summary>Reads a range's keys as they were at a past moment, from the cluster's revision history.</summary>
     /// <returns>
     /// The keys. If no node knows the revision at the requested time, <c>Keys</c> is null and <c>Nearest</c> is the
@@ -35,9 +40,11 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         var query = moment.Time is { } time ? $"time={time}" : $"at={moment.Revision}";
         var request = RestRequest.Get($"/v1/revision?{query}");
         var nearest = Parse(await cluster.SendAsync(request, cancel).ConfigureAwait(false));
-        if (moment.Time is not null && nearest is { Exact: false })
+        if (moment.Time is not null && nearest is { Exact: false } or { Latest: not null })
         {
-            nearest = await AskOthersAsync(cluster, request, cancel).ConfigureAwait(false) ?? nearest;
+            var others = await AskOthersAsync(cluster, request, cancel).ConfigureAwait(false);
+            nearest = others.Prepend(nearest).Where(one => one.Exact).MinBy(one => one.Latest - one.Revision ?? 0)
+                ?? nearest;
         }
 
         var known = nearest is { Exact: true } ? nearest : null;
@@ -47,8 +54,17 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         }
 
         var items = cluster.ScanAsync(range, new ReadOptions { AtRevision = revision }, cancel);
-        return (new(revision, known?.Time.ToUnixTimeMilliseconds(), items), null);
+        return (new(revision, known?.Time.ToUnixTimeMilliseconds(), items) { RevisionMax = known?.Latest }, null);
     }
+
+    /// <summary>
+    /// Whether a key of the range may have been written before the requested time, but after <c>Revision</c>. An undo
+    /// would revert that write.
+    /// </summary>
+    public async Task<bool> IsDoubtfulAsync(KvorumClient cluster, KeyRange range, CancellationToken cancel) =>
+        RevisionMax is { } latest && (Timeline is not null || await UndoChange
+            .PairsAsync(Items, cluster.ScanAsync(range, new ReadOptions { AtRevision = latest }, cancel))
+            .AnyAsync(pair => pair.Then?.ModRevision != pair.Now?.ModRevision, cancel).ConfigureAwait(false));
 
     /// <param name="clusterId">The cluster whose timelines are searched, unless --timeline selects a timeline.</param>
     public static PastKeys InArchive(
@@ -67,6 +83,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         return new(replay.State.Revision, replay.Time, Scan(replay, range).ToAsyncEnumerable())
         {
             Timeline = period.Timeline.Name,
+            RevisionMax = replay.RevisionMax > replay.State.Revision ? replay.RevisionMax : null,
         };
     }
 
@@ -74,16 +91,16 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         response is { IsSuccess: true } ? NodeResponse.Read<RevisionTime>(response.Body) : null;
 
     /// <summary>
-    /// Asks all members which revision was current at a given time. A member that restarted or lagged may not know the
-    /// exact revision, but another member may.
+    /// Asks all members which revision was current at a given time. A member that restarted, lagged or followed may
+    /// not know the exact revision, but another member may.
     /// </summary>
-    private static async Task<RevisionTime?> AskOthersAsync(
+    private static async Task<IEnumerable<RevisionTime>> AskOthersAsync(
         KvorumClient cluster, RestRequest request, CancellationToken cancel)
     {
         var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, AskMax, cancel).ConfigureAwait(false);
         var attempts = await Task.WhenAll(view.Answered.Select(node => node.Endpoint).OfType<Uri>()
             .Select(node => cluster.SendToAsync(node, request, AskMax, cancel))).ConfigureAwait(false);
-        return attempts.Select(attempt => Parse(attempt.Response)).FirstOrDefault(time => time is { Exact: true });
+        return attempts.Select(attempt => Parse(attempt.Response)).OfType<RevisionTime>();
     }
 
     private static Period FindOwn(

@@ -29,16 +29,20 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Expe
     public long Rank { get; init; } = Value is null ? Deleting : 0;
 
     /// <summary>
-    /// Whether this change is a move: a list or queue item is deleted and recreated with the same value, so that it
+    /// Whether this change is a move: a list or queue item is written again with the same value, so that it
     /// sorts after older items that the undo has recreated.
     /// </summary>
     public bool IsMove { get; init; }
+
+    /// <summary>The key that holds the value after the change.</summary>
+    public Bytes MovedKey => IsMove ? MovedItems.KeyAfterMove(Key) : Key;
 
     public bool Recreates => ExpectedRevision == 0;
 
     public string Action => Recreates ? "recreate" : Value is null ? "delete" : Rank > 0 ? "move" : "revert";
 
-    public int Size => (2 * Key.Length) + (Value?.Length ?? 0);
+    /// <summary>The bytes of keys and values in the change's conditions and operations.</summary>
+    public int Size => ((IsMove ? 6 : 2) * Key.Length) + ((IsMove ? 2 : 1) * (Value?.Length ?? 0));
 
     /// <summary>
     /// Joins two key-ordered sequences by key. One side of a pair is null if the key is only in the other sequence.
@@ -64,19 +68,15 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Expe
             await items.MoveNextAsync().ConfigureAwait(false) ? items.Current : null;
     }
 
-    /// <summary>
-    /// Builds a conditional write that applies only if the key is unchanged since the undo's preview. If <c>IsMove</c>
-    /// is set, the condition is instead that the key is missing, because the step from <see cref="ToRemoval"/> has
-    /// already deleted it.
-    /// </summary>
+    /// <summary>Builds a conditional write that applies only if the key is unchanged since the preview.</summary>
     public Step ToStep() => Step.Run(new Transaction()
-        .If(Condition.ModRevision(Key, IsMove ? 0 : ExpectedRevision))
+        .If(Condition.ModRevision(Key, ExpectedRevision))
         .Then(Value is { } value ? Step.Put(Key, value, Lease) : Step.Delete(Key)));
 
     /// <summary>
-    /// Builds the conditional delete for an item that is moved, which means deleted and then recreated to restore the
-    /// order of items. The condition checks the create revision and the value. It cannot check the mod revision,
-    /// because the undo itself may have changed that by reverting the value.
+    /// Builds a move, which deletes the item and puts it under its <see cref="MovedKey"/> in one transaction. The
+    /// condition checks the create revision and the value. The preview's mod revision would not do, because the undo
+    /// itself may have changed that by reverting the value.
     /// </summary>
     /// <remarks>
     /// A queue item that a consumer is processing is not moved, because it could otherwise reappear after the consumer
@@ -86,23 +86,23 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Expe
     /// The key prefix that the undo covers. The marker key that shows that a consumer is processing the item is checked
     /// only if it is under this prefix, because the user may lack permission for other keys.
     /// </param>
-    public Step ToRemoval(Bytes prefix) => Step.Run(new Transaction()
-        .If([
-            Condition.CreateRevision(Key, ExpectedRevision), Condition.Value(Key, Value.GetValueOrDefault()),
-            .. ItemOrder.TakenKeyOf(Key) is { } taken && taken.Span.StartsWith(prefix.Span)
-                ? [Condition.Missing(taken)]
-                : Array.Empty<Condition>(),
-        ])
-        .Then(Step.Delete(Key)));
+    /// <param name="checkedRevision">A mod revision at which the item has the value, to compare instead of it.</param>
+    public Step ToMove(Bytes prefix, long? checkedRevision = null)
+    {
+        var value = Value.GetValueOrDefault();
+        var to = MovedKey;
+        var move = new Transaction().If(
+            Condition.CreateRevision(Key, ExpectedRevision),
+            checkedRevision is { } revision ? Condition.ModRevision(Key, revision) : Condition.Value(Key, value));
+        if (ItemOrder.TakenKeyOf(Key) is { } taken && taken.Span.StartsWith(prefix.Span))
+        {
+            move.If(Condition.Missing(taken));
+        }
 
-    /// <summary>
-    /// Builds a put whose condition is never true. It is sent before an item is deleted and recreated, to check that
-    /// the cluster accepts puts. Otherwise, during an alarm such as NOSPACE, the delete could succeed and the put that
-    /// recreates the key could be refused.
-    /// </summary>
-    public Step ToProbe() => Step.Run(new Transaction()
-        .If(Condition.ModRevision(Key, long.MaxValue))
-        .Then(Step.Put(Key, default)));
+        return Step.Run(to == Key
+            ? move.Then(Step.Put(Key, value))
+            : move.If(Condition.Missing(to)).Then(Step.Delete(Key), Step.Put(to, value)));
+    }
 
     public bool IsMetBy(KeyValue? current) => (current?.Value, current?.LeaseId ?? 0) == (Value, Lease);
 }

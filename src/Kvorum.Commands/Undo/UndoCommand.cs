@@ -84,7 +84,7 @@ internal sealed class UndoCommand
         var prefix = parsed.GetRequiredValue(_prefix);
         var to = UserInputText.Clean(parsed.GetRequiredValue(_to));
         var moment = PointInTime.Parse("--to", to, TimeProvider.System);
-        if (moment is { Revision: null, Time: null } || moment.Time > DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
+        if (moment.IsLatest || moment.Time > DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
         {
             throw new UsageException($"--to: expected a moment in the past, found {moment}.");
         }
@@ -120,6 +120,12 @@ internal sealed class UndoCommand
         if (plan is null || preview.Count == 0)
         {
             return Print(parsed, null, preview.ToJson(), ExitCode.Done);
+        }
+
+        if (preview.Doubt is not null && parsed.GetValue(_yes))
+        {
+            throw new CommandFailedException(
+                ExitCode.Failed, "--yes: this could revert a write from before that time. Nothing was changed.");
         }
 
         if (!hasFile)
@@ -182,6 +188,7 @@ internal sealed class UndoCommand
             {
                 IncludesLeased = parsed.GetValue(_leased),
                 KeepsOrder = !parsed.GetValue(_unordered),
+                Doubt = await past.IsDoubtfulAsync(cluster, range, stop).ConfigureAwait(false) ? DoubtOf(past) : null,
             };
             var draft = parsed.GetValue(_dryRun)
                 ? null
@@ -198,6 +205,10 @@ internal sealed class UndoCommand
             }
         }
     }
+
+    private static string DoubtOf(PastKeys past) =>
+        $"The revisions above {past.Revision}, up to {past.RevisionMax}, were written within a second of that time, "
+        + $"perhaps before it. Pass --to {past.Revision} to revert them, or --to {past.RevisionMax} to keep them.";
 
     /// <summary>Returns the cluster's id and archive location. For etcd they are empty and null.</summary>
     private static async Task<(string Id, string? Archive)> DescribeAsync(KvorumClient cluster, CancellationToken stop)

@@ -69,8 +69,8 @@ internal sealed class UndoPlan : IDisposable
     public string? FilePath { get; }
 
     /// <summary>
-    /// Whether a move is in progress. A move deletes a key and then puts it again. If this is true, some keys of the
-    /// next batch may have been deleted but not yet recreated.
+    /// Whether a release up to 0.9 was interrupted within a move, which took it two transactions. Some keys of the next
+    /// batch may then have been deleted but not yet recreated.
     /// </summary>
     public bool IsMoving { get; private set; }
 
@@ -144,7 +144,7 @@ internal sealed class UndoPlan : IDisposable
 
     public void Add(UndoChange change)
     {
-        if (FilePath is null && _file.Length + change.Size > MemoryBytesMax)
+        if (FilePath is null && _file.Length + change.Key.Length + (change.Value?.Length ?? 0) > MemoryBytesMax)
         {
             throw new IOException(
                 $"the changes exceed {MemoryBytesMax >> 20} MiB, and the current directory is not writable. Nothing "
@@ -217,17 +217,6 @@ internal sealed class UndoPlan : IDisposable
         Tally = tally;
         IsMoving = false;
         WriteHeader();
-    }
-
-    /// <summary>
-    /// Records durably that a move is in progress, meaning that keys are being deleted and recreated to restore their
-    /// order. Call it before deleting the keys.
-    /// </summary>
-    public void BeginMove()
-    {
-        IsMoving = true;
-        WriteHeader();
-        Sync();
     }
 
     public void Delete()

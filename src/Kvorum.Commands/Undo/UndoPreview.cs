@@ -33,6 +33,9 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
 
     public long Count => _counts.Values.Sum();
 
+    /// <summary>Warns that writes from before the requested time may be reverted; null if none is.</summary>
+    public string? Doubt { get; init; }
+
     public string Goal => past.Time is { } time ? PointInTime.Text(past.Revision, time) : $"revision {past.Revision}";
 
     /// <summary>
@@ -49,7 +52,8 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
     public async Task CompareAsync(IAsyncEnumerable<KeyValue> present, Action<UndoChange> add)
     {
         var order = new ItemOrder();
-        await foreach (var (then, now) in UndoChange.PairsAsync(past.Items, present).ConfigureAwait(false))
+        var pairs = MovedItems.JoinAsync(UndoChange.PairsAsync(past.Items, present));
+        await foreach (var (then, now) in pairs.ConfigureAwait(false))
         {
             order.Add(KeepsOrder ? then : null, now);
             Compare(then, now, add);
@@ -60,13 +64,13 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
             return;
         }
 
-        await foreach (var pair in UndoChange.PairsAsync(past.Items, present).ConfigureAwait(false))
+        await foreach (var pair in pairs.ConfigureAwait(false))
         {
             if (pair is ({ } then, { } now) && order.IsDisplaced(then, now))
             {
-                // Reorder the item by deleting and recreating it. An item of an etcd queue needs only another put,
-                // because that queue is ordered by modification revision. But if the undo also reverts the item's
-                // value, the revision check of that extra put would fail, so the item is deleted and recreated too.
+                // An item of an etcd queue needs only another put, because that queue is ordered by modification
+                // revision. But if the undo also reverts the item's value, the revision check of that extra put would
+                // fail, so it gets the conditions of a move.
                 var isMove = !ItemOrder.IsOfEtcd(then.Key) || then.Value != now.Value;
                 var change = new UndoChange(then.Key, then.Value, 0, isMove ? now.CreateRevision : now.ModRevision);
                 Add(change with { Rank = ItemOrder.ListPositionOf(then).Revision, IsMove = isMove }, then, add);
@@ -116,6 +120,11 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         if (_leased > 0)
         {
             output.WriteLine($"Left alone because of a lease: {_leased}. --include-leased changes those keys too.");
+        }
+
+        if (Doubt is not null)
+        {
+            output.WriteLine(Doubt);
         }
     }
 

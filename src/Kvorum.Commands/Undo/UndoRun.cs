@@ -23,7 +23,6 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter wa
     private readonly List<(UndoChange Change, long Revision)> _unchecked = [];
 
     private UndoTally _tally = plan.Tally;
-    private bool _mayRepeat = plan.IsMoving;
     private int _skippedCount;
 
     /// <summary>Called before each transaction.</summary>
@@ -40,24 +39,13 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter wa
         {
             await BeforeWrite().ConfigureAwait(false);
             cancel.ThrowIfCancellationRequested();
-            try
-            {
-                await ApplyAsync(batch, deletes).ConfigureAwait(false);
-            }
-            catch (KvorumClientException) when (plan.IsMoving)
-            {
-                await warnings.WriteLineAsync(
-                    $"Up to {batch.Count} items from {ByteText.Short(batch[0].Key)} on were being moved, and may be "
-                    + "missing until this undo is repeated.").ConfigureAwait(false);
-                throw;
-            }
-
+            await ApplyAsync(plan.IsMoving ? await FinishMovesAsync(batch).ConfigureAwait(false) : batch, deletes)
+                .ConfigureAwait(false);
             if (_unchecked.Count >= BatchMax || _tally.Total == plan.Count || cancel.IsCancellationRequested)
             {
                 await KeepLaterDeletesAsync(deletes).ConfigureAwait(false);
             }
 
-            _mayRepeat = false;
             plan.Advance(_tally);
         }
 
@@ -69,38 +57,51 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter wa
         }
     }
 
-    /// <summary>
-    /// Applies one batch. It ignores cancellation, because reordering an item deletes and then recreates it, and
-    /// stopping in between would leave the item deleted.
-    /// </summary>
-    private async Task ApplyAsync(List<UndoChange> batch, LaterDeletes deletes)
+    /// <summary>Turns the moves that an earlier release left half done into changes that recreate the item.</summary>
+    private async Task<List<UndoChange>> FinishMovesAsync(List<UndoChange> batch)
     {
-        List<UndoChange> moves = [.. batch.Where(change => change.IsMove)];
-        if (moves.Count > 0)
+        List<UndoChange> changes = [];
+        foreach (var change in batch)
         {
-            await cluster.CommitAsync(new Transaction().Then(moves[0].ToProbe())).ConfigureAwait(false);
-            plan.BeginMove();
+            var isBegun = change.IsMove
+                && (await cluster.GetAsync(change.Key).ConfigureAwait(false))?.CreateRevision != change.ExpectedRevision
+                && await cluster.GetAsync(change.MovedKey).ConfigureAwait(false) is null;
+            changes.Add(isBegun ? change with { IsMove = false, ExpectedRevision = 0 } : change);
         }
 
-        var removals = await CommitAsync(moves, change => change.ToRemoval(plan.Request.Prefix))
-            .ConfigureAwait(false);
+        return changes;
+    }
+
+    /// <summary>Applies one batch. It ignores cancellation, so that the plan's tally stays exact.</summary>
+    private async Task ApplyAsync(List<UndoChange> batch, LaterDeletes deletes)
+    {
         List<UndoChange> changes = [];
-        foreach (var change in batch.Where(change => !change.IsMove || removals.ContainsKey(change)))
+        foreach (var change in batch)
         {
-            if (change.IsMove ? removals[change] > 0 || _mayRepeat : !(change.Recreates && deletes.Has(change.Key)))
-            {
-                changes.Add(change);
-            }
-            else
+            if (change.Recreates && deletes.Has(change.Key))
             {
                 Changed(change);
             }
+            else
+            {
+                changes.Add(change);
+            }
         }
 
-        var revisions = await CommitAsync(changes, change => change.ToStep()).ConfigureAwait(false);
+        // Read a large item and compare its revision, because a request may be too small to hold its value twice.
+        long? checkedRevision = null;
+        if (changes is [{ IsMove: true, Size: > BatchBytesMax } large])
+        {
+            var item = await cluster.GetAsync(large.Key).ConfigureAwait(false);
+            checkedRevision = large.IsMetBy(item) ? item?.ModRevision : 0;
+        }
+
+        var revisions = await CommitAsync(
+            changes, change => change.IsMove ? change.ToMove(plan.Request.Prefix, checkedRevision) : change.ToStep())
+            .ConfigureAwait(false);
         foreach (var change in changes.Where(revisions.ContainsKey))
         {
-            if (revisions[change] > 0 || change.IsMetBy(await cluster.GetAsync(change.Key).ConfigureAwait(false)))
+            if (revisions[change] > 0 || change.IsMetBy(await cluster.GetAsync(change.MovedKey).ConfigureAwait(false)))
             {
                 // A key that already has the right value also counts as written. That happens after an interrupted
                 // undo.

@@ -27,9 +27,13 @@ internal sealed record MemberVersion(string Name, string Id, int? Version, bool 
 /// <param name="Dated">
 /// Set only if <c>Exact</c> is false. True if <c>Revision</c> was the store's current revision at <c>Time</c>.
 /// </param>
+/// <param name="Latest">
+/// Set if later revisions, up to this one, may also have been written by <c>Time</c>.
+/// </param>
 internal sealed record RevisionTime(
     long Revision, DateTimeOffset Time, bool Exact,
-    [property: JsonIgnore(Condition = WhenWritingNull)] bool? Dated = null);
+    [property: JsonIgnore(Condition = WhenWritingNull)] bool? Dated = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] long? Latest = null);
 
 /// <summary>The response of <c>/v1/migration</c>.</summary>
 internal sealed record MigrationReport(

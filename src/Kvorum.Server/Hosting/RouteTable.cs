@@ -63,7 +63,7 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
             .. new ShortFormRoutes(context).Routes(),
             .. ListRoute.Routes(),
             .. TxnRoutes.Routes(),
-            .. new RevisionRoute(sources.Marks).Routes(),
+            .. new RevisionRoute(sources.Marks, () => context.Status).Routes(),
             .. AuthRoutes.Routes(),
             .. new MembersRoutes(context.Members).Routes(),
             .. new LeaderRoutes(context.Members).Routes(),

@@ -5,8 +5,11 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>Translates between revisions and times, as this node saw them: <c>GET /v1/revision</c>.</summary>
-internal sealed class RevisionRoute(Func<LogMarks> currentMarks)
+internal sealed class RevisionRoute(Func<LogMarks> currentMarks, Func<NodeStatus> status)
 {
+    /// <summary>How long after its acknowledgement a follower can apply a write without marking it as late.</summary>
+    private const long FollowerLagMillisecondsMax = 1_000;
+
     public RestRoute[] Routes() => [new(Verbs.Read, "/v1/revision", Access.User, GetAsync)];
 
     /// <summary>
@@ -16,6 +19,20 @@ internal sealed class RevisionRoute(Func<LogMarks> currentMarks)
     /// </summary>
     internal static bool IsDated(LogMark nearest, long time) =>
         nearest is { Index: > 0, FromMilliseconds: > 0 } && nearest.UntilMilliseconds <= time;
+
+    /// <summary>
+    /// Returns the newest revision that may have been written by <c>time</c>, although this node applied it or noted
+    /// its time later; null if that is the revision of <c>before</c>.
+    /// </summary>
+    /// <param name="later">The marks after <c>before</c>, which is the last one up to that time.</param>
+    /// <param name="ledTerm">The current term if this node is the leader.</param>
+    internal static long? LatestAt(long time, LogMark before, IEnumerable<LogMark> later, ulong? ledTerm)
+    {
+        var last = later
+            .TakeWhile(mark => mark.FromMilliseconds <= time + (mark.Term == ledTerm ? 0 : FollowerLagMillisecondsMax))
+            .LastOrDefault(before);
+        return last.Revision > before.Revision ? last.Revision : null;
+    }
 
     private async Task GetAsync(HttpContext http, RequestTarget target)
     {
@@ -32,9 +49,11 @@ internal sealed class RevisionRoute(Func<LogMarks> currentMarks)
         if (options.Time is { } time)
         {
             var (mark, isExact) = marks.At(time);
+            ulong? ledTerm = status() is { Role: NodeRole.Leader } leader ? leader.Term : null;
             response = new(
                 mark.Revision, DateTimeOffset.FromUnixTimeMilliseconds(isExact ? time : mark.UntilMilliseconds),
-                isExact, isExact ? null : IsDated(mark, time));
+                isExact, isExact ? null : IsDated(mark, time),
+                isExact ? LatestAt(time, mark, marks.After(mark.Index), ledTerm) : null);
         }
         else
         {

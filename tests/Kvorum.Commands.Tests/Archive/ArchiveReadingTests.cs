@@ -81,6 +81,18 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
     public void Only_a_revision_that_was_applied_on_time_is_dated(ulong index, long from, long time, bool isDated) =>
         Assert.Equal(isDated, Server.Rest.RevisionRoute.IsDated(new(index, 1, 5, 0, from, 5_000, 0), time));
 
+    [Theory]
+    [InlineData(4_500, 5_400, 2ul, 8L)] // The leader merged the times of writes on both sides.
+    [InlineData(5_001, 5_001, 2ul, null)]
+    [InlineData(5_900, 5_900, null, 8L)] // A follower applies a write after its acknowledgement.
+    [InlineData(5_900, 5_900, 3ul, 8L)] // So did the leader of a later term.
+    [InlineData(6_001, 6_001, null, null)]
+    public void A_later_revision_is_named_if_it_may_be_from_before_the_time(
+        long from, long until, ulong? ledTerm, long? latest) => Assert.Equal(
+        latest,
+        Server.Rest.RevisionRoute.LatestAt(
+            5_000, new(7, 2, 5, 0, 4_000, 4_000, 0), [new(10, 2, 8, 0, from, until, 0)], ledTerm));
+
     [Fact]
     public async Task A_running_node_translates_between_revisions_and_times()
     {

@@ -140,11 +140,54 @@ public sealed class UndoOrderTests : IAsyncLifetime
         Assert.Equal(new UndoTally { Written = 1 }, await UndoAsync(before));
     }
 
+    /// <summary>The state after each revision is what a kill at that moment would leave.</summary>
     [Theory]
-    [InlineData(true, true)]
-    [InlineData(false, true)]
-    [InlineData(true, false)]
-    public async Task A_resumed_undo_recreates_only_items_that_it_was_moving(bool hasPlan, bool isMoving)
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task No_revision_lacks_or_repeats_an_item_although_the_undo_is_interrupted(bool keepsPlan)
+    {
+        var before = await FillAsync();
+        await List.RemoveAsync((await List.ReadAsync(Cancel))[0], Cancel);
+        var first = await UndoPreview.RevisionAsync(Client, Range, Cancel);
+        foreach (var writes in (int[])[3, 4, int.MaxValue])
+        {
+            using var plan = File.Exists(Plan) ? UndoPlan.Open(Plan) : await PlanAsync(before, keepsPlan ? Plan : null);
+            var left = writes;
+            var run = new UndoRun(Client, plan, TextWriter.Null, Cancel)
+            {
+                BeforeWrite = () => --left < 0 ? throw new TimeoutException() : Task.CompletedTask,
+            };
+            Assert.Equal(writes < int.MaxValue, await Record.ExceptionAsync(run.RunAsync) is TimeoutException);
+        }
+
+        Assert.Equal(Numbers, (await List.ReadAsync(Cancel)).Select(item => item.Value));
+        for (var at = await UndoPreview.RevisionAsync(Client, Range, Cancel); at > first; at--)
+        {
+            var items = await Client.ScanAsync(Range, new ReadOptions { AtRevision = at }, Cancel).ToListAsync(Cancel);
+            Assert.Equal(Numbers.Select(number => $"{number}").Order(), items.Select(item => item.Text).Order());
+        }
+    }
+
+    [Fact]
+    public async Task Moves_whose_progress_was_not_saved_are_not_repeated()
+    {
+        var before = await FillAsync();
+        await List.RemoveAsync((await List.ReadAsync(Cancel))[0], Cancel);
+        using var plan = await PlanAsync(before, path: null);
+        await new UndoRun(Client, plan, TextWriter.Null, Cancel).RunAsync();
+        var done = await UndoPreview.RevisionAsync(Client, Range, Cancel);
+
+        plan.Advance(default);
+        await new UndoRun(Client, plan, TextWriter.Null, Cancel).RunAsync();
+
+        Assert.Equal(new UndoTally { Written = 80 }, plan.Tally);
+        Assert.Equal(done, await UndoPreview.RevisionAsync(Client, Range, Cancel));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_resumed_undo_recreates_only_items_that_release_0_9_was_moving(bool isMoving)
     {
         var before = await FillAsync();
         var items = await List.ReadAsync(Cancel);
@@ -156,18 +199,70 @@ public sealed class UndoOrderTests : IAsyncLifetime
                 BeforeWrite = () => plan.Tally.Total == 3 ? throw new TimeoutException() : Task.CompletedTask,
             };
             await Assert.ThrowsAsync<TimeoutException>(run.RunAsync);
-            if (isMoving)
-            {
-                plan.BeginMove();
-            }
         }
 
+        // The header follows the magic, its length and its checksum. Its fourth field is "within a move".
+        var file = await File.ReadAllBytesAsync(Plan, Cancel);
+        file[16 + 24] = isMoving ? (byte)1 : (byte)0;
+        BitConverter.GetBytes(Storage.Crc32C.Of(file.AsSpan(16, BitConverter.ToInt32(file, 8)))).CopyTo(file, 12);
+        await File.WriteAllBytesAsync(Plan, file, Cancel);
         await List.RemoveAsync(items[3], Cancel);
 
-        using var next = hasPlan ? UndoPlan.Open(Plan) : await PlanAsync(before, path: null);
+        using var next = UndoPlan.Open(Plan);
         await new UndoRun(Client, next, TextWriter.Null, Cancel).RunAsync();
         var expected = Numbers.Where(number => isMoving || number != 3);
         Assert.Equal(expected, (await List.ReadAsync(Cancel)).Select(item => item.Value));
+    }
+
+    [Fact]
+    public async Task An_item_that_nearly_fills_a_request_and_its_quota_moves()
+    {
+        var list = new DistributedList<string>(Client, "p/list");
+        await list.AppendAsync("first", Cancel);
+        var before = (await list.AppendAsync(new string('x', 1_400_000), Cancel)).Revision;
+        await list.RemoveAsync((await list.ReadAsync(Cancel))[0], Cancel);
+        await SetQuotaAsync(new Kv.PrefixQuota("p/"u8.ToArray()) { BytesMax = 1_400_200, KeysMax = 2 });
+
+        Assert.Equal(new UndoTally { Written = 2 }, await UndoAsync(before));
+        Assert.Equal([5, 1_400_000], (await list.ReadAsync(Cancel)).Select(item => item.Value.Length));
+    }
+
+    [Theory]
+    [InlineData("p/hashes/", "aaaaaaaaaaaa4aaaaaaaaaaaaaaaaaaa0000", "ffffffffffffffffffffffffffffffffffff")]
+    [InlineData("p/queue/items/", "000000000001400000000000000700000000", "other")] // Held under a lease.
+    [InlineData("p/users/", "1234567890123456790", "other")]
+    public async Task Keys_that_only_resemble_items_keep_their_names(string folder, string name, string sibling)
+    {
+        string[] firsts = [$"{folder}bbbbbbbbbbbb4bbbbbbbbbbbbbbbbbbb0000", $"{folder}1234567890123456789"];
+        string[] keys = [.. firsts, folder + name, folder + sibling];
+        var before = 0L;
+        foreach (var key in keys)
+        {
+            before = await Client.PutAsync(key, "old", cancel: Cancel);
+        }
+
+        await Client.CommitAsync(new Transaction().Then([.. firsts.Select(key => Step.Delete(key))]), cancel: Cancel);
+        await Client.PutAsync(folder + name, "new", cancel: Cancel);
+        await UndoAsync(before);
+
+        Assert.Equal(
+            keys.Order(StringComparer.Ordinal).Select(key => $"{key}=old"),
+            (await Client.ListAsync(Range, cancel: Cancel)).Items.Select(item => $"{item.Key}={item.Text}"));
+    }
+
+    [Theory]
+    [InlineData("p/a", true)]
+    [InlineData("elsewhere", false)]
+    public async Task A_time_is_doubtful_only_if_the_prefix_was_written_around_it(string key, bool isDoubtful)
+    {
+        var before = await Client.PutAsync("p/a", "1", cancel: Cancel);
+        var around = await Client.PutAsync(key, "2", cancel: Cancel);
+        await Client.PutAsync("p/a", "3", cancel: Cancel);
+        var (past, _) = await PastKeys.InHistoryAsync(Client, Range, new PointInTime(before), Cancel);
+
+        var doubtful = Assert.IsType<PastKeys>(past) with { RevisionMax = around };
+
+        Assert.Equal(isDoubtful, await doubtful.IsDoubtfulAsync(Client, Range, Cancel));
     }
 
     [Fact]
@@ -196,11 +291,7 @@ public sealed class UndoOrderTests : IAsyncLifetime
         await Client.PutAsync("p/b", "", cancel: Cancel);
         await Client.PutAsync("p/y", large, cancel: Cancel);
         await Client.PutAsync("p/z", large, cancel: Cancel);
-        await Wait.UntilAsync(
-            "the cluster version", Wait.Usual,
-            () => _node.Server.Context.Status.ClusterVersion >= Kv.ClusterVersion.Quotas);
-        var quota = new Kv.PrefixQuota("p/"u8.ToArray()) { BytesMax = 600_009, KeysMax = 3 };
-        await _node.Server.Context.Gate.RunningNode.ProposeAsync(new Kv.SetQuota(quota), Wait.Usual, Cancel);
+        await SetQuotaAsync(new Kv.PrefixQuota("p/"u8.ToArray()) { BytesMax = 600_009, KeysMax = 3 });
 
         Assert.Equal(new UndoTally { Written = 4 }, await UndoAsync(before));
     }
@@ -237,6 +328,14 @@ public sealed class UndoOrderTests : IAsyncLifetime
         }
 
         return last.Revision;
+    }
+
+    private async Task SetQuotaAsync(Kv.PrefixQuota quota)
+    {
+        await Wait.UntilAsync(
+            "the cluster version", Wait.Usual,
+            () => _node.Server.Context.Status.ClusterVersion >= Kv.ClusterVersion.Quotas);
+        await _node.Server.Context.Gate.RunningNode.ProposeAsync(new Kv.SetQuota(quota), Wait.Usual, Cancel);
     }
 
     private async Task<string> ValuesAsync(string prefix, Func<KeyValue, long> order) => string.Concat(

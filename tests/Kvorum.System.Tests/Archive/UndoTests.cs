@@ -227,6 +227,41 @@ public sealed class UndoTests : IDisposable
     });
 
     [Fact]
+    public Task A_write_that_no_node_can_place_is_reverted_only_on_request() => Cluster.RunAsync(3, async cluster =>
+    {
+        var leader = await cluster.LeaderAsync();
+        ClusterNode[] followers = [.. cluster.Nodes.Where(node => node != leader)];
+        using var client = new KvorumClient(leader.ClientUrl);
+        var written = 0L;
+        long?[] applied = [];
+        await Wait.UntilAsync("a write that the followers apply on time", Wait.Usual, async () =>
+        {
+            written = await client.PutAsync("p/a", $"after {written}");
+            applied = await Task.WhenAll(followers.Select(async node =>
+                await node.SendAsync(HttpMethod.Get, $"/v1/revision?at={written}") is (200, var body)
+                && JsonNode.Parse(body) is { } mark && (bool?)mark["exact"] is true
+                    ? ((DateTimeOffset?)mark["time"])?.ToUnixTimeMilliseconds()
+                    : null));
+            return applied[0] - applied[1] is > -500 and < 500;
+        });
+
+        // Only the leader knew whether it had acknowledged the write by then.
+        leader.Kill();
+        await cluster.LeaderAsync();
+        string[] undo =
+        [
+            "undo", "--prefix=p/", $"--to=@{applied.Min() - 1}", $"--endpoints={followers[0].ClientUrl}",
+            $"--plan={Plan}",
+        ];
+        using var refused = await KvorumProcess.RunAsync([.. undo, "--yes"]);
+
+        Assert.True(refused.ExitCode == 1 && refused.Errors.Contains("Nothing was changed"), refused.Errors);
+        Assert.Contains($"--to {written} to keep them", refused.Output);
+        using var asked = await KvorumProcess.RunAsync(undo, "y"u8.ToArray());
+        Assert.True(asked.ExitCode == 0, asked.Errors);
+    });
+
+    [Fact]
     public Task A_restarted_node_offers_no_revision_that_it_cannot_date() => Cluster.RunAsync(1, async cluster =>
     {
         var node = await cluster.LeaderAsync();
