@@ -45,9 +45,9 @@ internal sealed class LocalNode : IDisposable
 
     public IReadOnlyList<string> LogTail => _log.Tail;
 
-    private static string PlainSymbols => OperatingSystem.IsWindows() ? @"-_./:=\" : "-_./:=,+@%";
+    public bool HasData => File.Exists(Path.Combine(DataDir, MemberFile));
 
-    private bool HasData => File.Exists(Path.Combine(DataDir, MemberFile));
+    private static string PlainSymbols => OperatingSystem.IsWindows() ? @"-_./:=\" : "-_./:=,+@%";
 
     private bool HasEngineFiles => Directory.Exists(EngineChoice.PathIn(DataDir));
 

@@ -139,47 +139,45 @@ internal sealed class ProcessSupervisor
         var node = _nodes.Find(node => node.Name == request.Node);
         if (node is { IsRunning: true })
         {
-            _ = RepeatIfRemovedAsync(node, request);
+            // Without data it is still joining, and the request is a duplicate.
+            _ = node.HasData ? RepeatAfterExitAsync(node, request) : Task.CompletedTask;
             return;
         }
 
-        if (node is null or { WasRemoved: true })
+        if (node is not null)
         {
-            if (node is not null)
+            _nodes.Remove(node);
+            _ended.Remove(node);
+            node.Dispose();
+
+            // The name is no member's, so the data is that of a removed member, even if it was down at its removal.
+            if (Directory.Exists(node.DataDir))
             {
-                // A removed member cannot rejoin, so delete its data and reuse the name for a new one.
-                _nodes.Remove(node);
-                _ended.Remove(node);
-                node.Dispose();
                 Directory.Delete(node.DataDir, recursive: true);
             }
-
-            var member = _nodes.First(other => other.Name == request.Forwarder);
-            if (_plan(request.Node, member.ClientUrl) is not { } planned)
-            {
-                UpOutput.NotOwned(request);
-                return;
-            }
-
-            node = planned;
-            Subscribe(node);
-            _nodes.Add(node);
         }
 
-        node.Start();
-        _ended.Remove(node);
-        UpOutput.LabActionDone(request, node, node.Pid);
+        var member = _nodes.First(other => other.Name == request.Forwarder);
+        if (_plan(request.Node, member.ClientUrl) is not { } planned)
+        {
+            UpOutput.NotOwned(request);
+            return;
+        }
+
+        Subscribe(planned);
+        _nodes.Add(planned);
+        planned.Start();
+        UpOutput.LabActionDone(request, planned, planned.Pid);
     }
 
     /// <summary>
     /// Handles a request to add a node while a process with the same node name is still running. If that process exits
-    /// soon because it was removed from the cluster, the request is queued again. Otherwise the request is dropped as a
-    /// duplicate.
+    /// soon, as that of a removed member does, the request is queued again. Otherwise it is dropped as a duplicate.
     /// </summary>
-    private async Task RepeatIfRemovedAsync(LocalNode node, SupervisorRequest request)
+    private async Task RepeatAfterExitAsync(LocalNode node, SupervisorRequest request)
     {
         await node.Exited.WaitAsync(RemovedExitMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (node.WasRemoved)
+        if (!node.IsRunning)
         {
             _requests.Writer.TryWrite(request);
         }

@@ -59,6 +59,13 @@ internal sealed record Fault
     public bool HasTargetOf(Fault other) => Kind == other.Kind && (Kind == FaultKind.Partition
         || (From.SequenceEqual(other.From) && To.SequenceEqual(other.To) && Nodes.SequenceEqual(other.Nodes)));
 
+    public bool Names(string node) =>
+        Nodes.Contains(node) || From.Contains(node) || To.Contains(node) || Groups.Any(group => group.Contains(node));
+
+    /// <summary>Whether this is a link fault or a partition that affects only links of the given node.</summary>
+    public bool IsOnlyOnLinksOf(string node) => From.SequenceEqual([node]) || To.SequenceEqual([node])
+        || (Groups.Count == 2 && Groups.Any(group => group.SequenceEqual([node])));
+
     /// <summary>Whether the fault affects messages from one node to the other.</summary>
     public bool IsOnLink(string from, string to)
     {

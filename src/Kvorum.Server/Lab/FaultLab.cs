@@ -22,10 +22,13 @@ internal sealed class FaultLab : IDisposable
     private volatile LabNode? _node;
     private FaultGossip? _gossip;
 
+    /// <summary>The members' names at the last maintenance.</summary>
+    private string[] _members = [];
+
     public FaultLab(ServerOptions options, Recording recording, JobRunner jobs, ILogger logger, TimeProvider time)
     {
         Options = options.Lab ?? new LabOptions();
-        Owner = new ProcessOwner(Options.AskOwner);
+        Owner = new ProcessOwner(Options.AskOwner, options.Name);
         Name = options.Name;
         Jobs = jobs;
         Disk = new FaultyDisk(time);
@@ -288,6 +291,27 @@ internal sealed class FaultLab : IDisposable
         UndoKills(expired, others);
     }
 
+    /// <summary>
+    /// Ends the faults of a removed member, which would otherwise apply to the next member of that name. Its process is
+    /// killed, because those faults may keep it from learning of its removal and exiting.
+    /// </summary>
+    private async Task OnRemovedAsync(string name)
+    {
+        Fault[] faults = [.. Faults.Active.Where(fault => fault.Names(name))];
+        if (faults is [] || name == Name)
+        {
+            return;
+        }
+
+        if (faults.All(fault => fault.Kind != FaultKind.Kill))
+        {
+            Owner.Ask("kill", name, faults[0].Owner);
+        }
+
+        Faults.End(fault => fault.IsOnlyOnLinksOf(name));
+        await ReleaseAsync(name, _ => true).ConfigureAwait(false);
+    }
+
     private void RunMaintenance()
     {
         if (_transport is not { } transport || _context is not { } context || _gossip is null)
@@ -300,6 +324,15 @@ internal sealed class FaultLab : IDisposable
             var peer = context.Members.NameOf(node);
             _recorder.RecordLost(Name, peer, to);
             _recorder.RecordLost(peer, Name, from);
+        }
+
+        if (context.Status.Members is { Count: > 0 } members)
+        {
+            string[] names = [.. members.Select(member => context.Members.NameOf(member.Node))];
+            foreach (var removed in Interlocked.Exchange(ref _members, names).Except(names))
+            {
+                StartAction(() => OnRemovedAsync(removed));
+            }
         }
 
         // This node is evidently running, so end any kill or pause fault for this node that started more than

@@ -6,7 +6,8 @@ namespace Kvorum.Server.Lab;
 /// Asks the program that started the nodes to kill, pause or start them. Each request is one line of JSON, such as
 /// <c>{"lab":"kill","node":"n3","owner":"page"}</c>.
 /// </summary>
-internal sealed class ProcessOwner(Action<string>? ask)
+/// <param name="own">This node's name.</param>
+internal sealed class ProcessOwner(Action<string>? ask, string own)
 {
     public bool IsAvailable => ask is not null;
 
@@ -19,9 +20,10 @@ internal sealed class ProcessOwner(Action<string>? ask)
         }
     }
 
+    /// <summary>Names this node last, because it can ask for nothing more once it is killed or paused.</summary>
     public void AskAll(string action, IEnumerable<string> nodes, string owner)
     {
-        foreach (var node in nodes)
+        foreach (var node in nodes.OrderBy(node => node == own))
         {
             Ask(action, node, owner);
         }

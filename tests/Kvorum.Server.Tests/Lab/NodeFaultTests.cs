@@ -237,6 +237,18 @@ public sealed class NodeFaultTests
     }
 
     [Fact]
+    public async Task A_node_that_is_killed_with_others_asks_for_its_own_end_last()
+    {
+        var asked = new ConcurrentQueue<string>();
+        await using var cluster = await LabCluster.StartAsync(lab: new LabOptions { AskOwner = asked.Enqueue });
+
+        await cluster.BreakAsync("""{"kind":"kill","nodes":["n1","n2","n3"]}""");
+
+        await LabCluster.WaitAsync("three requests", () => asked.Count == 3);
+        Assert.Contains("\"node\":\"n1\"", asked.Last(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Without_an_owner_of_the_processes_none_is_killed()
     {
         await using var cluster = await LabCluster.StartAsync(nodes: 1);

@@ -54,14 +54,27 @@ public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabClust
             await Wait.UntilAsync("the end of its process", Wait.Usual, () =>
                 cluster.Up.Errors.Contains($"n6 (pid {pid}) exited", StringComparison.Ordinal));
         }
+    }
 
-        async Task<string[]> VotersAsync()
-        {
-            var (_, output, _) = await cluster.RunAsync("member", "list", "--output", "json");
-            return [.. CommandFixture.Parse(output).GetProperty("members").EnumerateArray()
-                .Where(member => member.GetProperty("kind").GetString() == "voter")
-                .Select(member => member.GetProperty("name").ToString()).Order(StringComparer.Ordinal)];
-        }
+    [Theory]
+    [InlineData("kill")]
+    [InlineData("stop")]
+    public async Task A_member_that_never_heard_of_its_removal_takes_its_faults_along_and_is_replaced(string fault)
+    {
+        await cluster.JsonAsync("delay", "n1", "n2", "1ms");
+        await cluster.JsonAsync("cut", "n1", "n5");
+        await cluster.JsonAsync(fault, "n5");
+        var (code, _, errors) = await cluster.RunAsync("member", "remove", "n5");
+        Assert.True(code == 0, errors);
+        await Wait.UntilAsync("only the delay", Wait.Usual, async () =>
+            (await cluster.JsonAsync("status")).GetProperty("faults").EnumerateArray()
+                .Select(one => one.GetProperty("kind").GetString()).ToArray() is ["delay"]);
+
+        Assert.Equal("n5", (await cluster.JsonAsync("add")).GetProperty("node").GetString());
+
+        await Wait.UntilAsync("the vote of n5", Wait.Usual, async () => (await VotersAsync()).Contains("n5"));
+        await Wait.UntilAsync("the client port of n5", Wait.Usual, () => cluster.IsUpAsync("n5"));
+        await cluster.JsonAsync("heal");
     }
 
     [Fact]
@@ -156,5 +169,13 @@ public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabClust
             "report", cluster.At("bad-report"), "--only", "9", "--partition-with", "true", "--reconnect-with", "true");
         Assert.True(code == 1, $"{code}: {output}\n{errors}");
         Assert.Contains("no write is acknowledged", output, StringComparison.Ordinal);
+    }
+
+    private async Task<string[]> VotersAsync()
+    {
+        var (_, output, _) = await cluster.RunAsync("member", "list", "--output", "json");
+        return [.. CommandFixture.Parse(output).GetProperty("members").EnumerateArray()
+            .Where(member => member.GetProperty("kind").GetString() == "voter")
+            .Select(member => member.GetProperty("name").ToString()).Order(StringComparer.Ordinal)];
     }
 }
