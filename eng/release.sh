@@ -25,9 +25,9 @@ number=${version%%-*}
 if [[ -e .git && $version == *-dev.*.g* ]] && tag=$(git tag --points-at HEAD | grep -E '^v[0-9]{1,2}\.[0-9]'); then
   fail "expected the tag v$number or v$number-rc.N, found $tag. eng/set-version.sh changes the sources' version."
 fi
-# The version reflects changed sources, but not a changed changelog, license or packaged deployment file.
+# The version reflects changed sources, but not a changed changelog, license, sample or packaged deployment file.
 if [[ -e .git && $version != *-dev* ]]; then
-  packaged=(CHANGELOG.md LICENSE deploy/{debian,helm/kvorum,systemd,prometheus/alerts.yml})
+  packaged=(CHANGELOG.md LICENSE samples deploy/{debian,helm/kvorum,systemd,prometheus/alerts.yml})
   changed=$(git diff --name-only HEAD -- "${packaged[@]}" && git ls-files --others --exclude-standard "${packaged[@]}")
   [[ -z $changed ]] || fail "these files differ from the tag v$version: ${changed//$'\n'/, }." \
     "Undo the changes, or commit them and move the tag."

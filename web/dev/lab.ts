@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { LogCell } from '../src/recording/format';
+import { json, type Answer } from './answer.ts';
 import type { MadeUpCluster } from './cluster.ts';
-import { json, type Answer } from './server.ts';
 
 // The made-up cluster's lab: cuts, delays and stops are real in it, other faults are only listed.
 
@@ -83,7 +83,7 @@ export function lab(cluster: MadeUpCluster): Record<string, Answer> {
     }),
     'POST /lab/faults': (_, response, body) => {
       const nodes = names(body.nodes);
-      const isStop = ['stop', 'pause', 'failing-disk'].includes(String(body.kind));
+      const isStop = ['stop', 'pause', 'kill', 'failing-disk'].includes(String(body.kind));
       const pairs = body.kind === 'isolate' ? [...between(nodes, all), ...between(all, nodes)] : between(names(body.from), names(body.to));
       const target = nodes.length > 0 ? nodes.join(', ') : `${names(body.from).join(', ')} → ${names(body.to).join(', ')}`;
       json(response, begin(String(body.kind), `${String(body.kind)} ${target}`, body, pairs, isStop ? nodes : []));
@@ -116,6 +116,7 @@ export function lab(cluster: MadeUpCluster): Record<string, Answer> {
     '(GET|PUT) /v1/kv/.+': (request, response, body) => handle(
       response, 'n1', request.method ?? '', request.url ?? '', String(body.text ?? ''),
       (status, text) => { response.statusCode = status; response.end(status === 204 ? undefined : text); }),
+    'GET /v1/leader': (_, response) => json(response, { leader: cluster.nodes.find((node) => node.up && node.role === 'leader')?.name }),
     'POST /v1/leader': (_, response, body) => {
       cluster.campaign(String(body.to));
       json(response, {});

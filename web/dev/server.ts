@@ -1,10 +1,8 @@
 import { createReadStream } from 'node:fs';
-import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Plugin } from 'vite';
+import { json, type Answer } from './answer.ts';
 import { MadeUpCluster } from './cluster.ts';
 import { lab } from './lab.ts';
-
-export type Answer = (request: IncomingMessage, response: ServerResponse, body: Record<string, unknown>) => void;
 
 /** Serves `dashboard/…` and the simple part of `lab/…` from a made-up cluster: `npm run dev` needs no node. */
 export function madeUpCluster(): Plugin {
@@ -35,11 +33,6 @@ function read(text: string): Record<string, unknown> {
   return text.startsWith('{') ? JSON.parse(text) as Record<string, unknown> : { text };
 }
 
-export function json(response: ServerResponse, value: unknown): void {
-  response.setHeader('Content-Type', 'application/json');
-  response.end(JSON.stringify(value));
-}
-
 function dashboard(cluster: MadeUpCluster): Record<string, Answer> {
   return {
     'GET /v1/auth': (_, response) => json(response, { enabled: false, user: null, root: false }),
@@ -53,7 +46,7 @@ function dashboard(cluster: MadeUpCluster): Record<string, Answer> {
       createReadStream(`../src/Kvorum.Server/Dashboard/Recordings/${request.url?.split('/').at(-1)}`)
         .on('error', () => response.writeHead(404).end()).pipe(response);
     },
-    'GET /dashboard/manual/[\\w/-]+\\.md': (request, response) => {
+    'GET /dashboard/manual/[\\w/-]+\\.(md|cs|svg)': (request, response) => {
       createReadStream(`..${request.url?.split('?')[0]?.slice('/dashboard/manual'.length)}`).on('error', () => response.writeHead(404).end()).pipe(response);
     },
     'GET /dashboard/stream': (_, response) => {

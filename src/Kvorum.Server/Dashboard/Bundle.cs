@@ -87,7 +87,7 @@ internal static class Bundle
         ".ico" => "image/x-icon",
         ".woff2" => "font/woff2",
         ".gz" => "application/gzip",
-        ".txt" or ".md" => "text/plain; charset=utf-8",
+        ".txt" or ".md" or ".cs" => "text/plain; charset=utf-8",
         _ => "application/octet-stream",
     };
 

@@ -46,6 +46,20 @@ public sealed partial class DashboardPageTests
         }
     }
 
+    [Theory]
+    [InlineData("CHANGELOG.md", "text/plain")]
+    [InlineData("docs/images/latency.svg", "image/svg+xml")]
+    [InlineData("samples/ShopJobs/README.md", "text/plain")]
+    [InlineData("samples/ShopLedger/Ledger.cs", "text/plain")]
+    [InlineData("samples/AspireShop/AppHost/AppHost.cs", "text/plain")]
+    [InlineData("docs/images/cluster-light.png", "application/problem+json")]
+    public async Task The_manual_has_the_changelog_the_samples_and_the_chart_but_no_screenshot(string path, string type)
+    {
+        await using var host = await RestHost.StartAsync();
+        using var file = await host.GetAsync($"/dashboard/manual/{path}");
+        Assert.Equal(type, file.Content.Headers.ContentType?.MediaType);
+    }
+
     [Fact]
     public async Task A_file_is_not_sent_again_to_who_has_it()
     {

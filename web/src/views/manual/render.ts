@@ -2,9 +2,9 @@ import { Marked } from 'marked';
 
 export const indexPage = 'docs/README.md';
 
-/** Whether the node serves this file of the source tree: the list is in Kvorum.Server.csproj. */
+/** Whether the node serves this file of the source tree: the list is in src/Kvorum.Server/Dashboard/Bundle.targets. */
 export function isPage(path: string): boolean {
-  return path === 'README.md' || /^docs\/(guide\/)?[\w-]+\.md$/.test(path);
+  return /^(README|CHANGELOG|docs\/(guide\/)?[\w-]+|samples\/\w+\/README)\.md$|^samples\/\w+\/(AppHost\/)?\w+\.cs$/.test(path);
 }
 
 export interface Page {
@@ -21,42 +21,69 @@ export function contentsOf(index: string): Page[] {
   return pages.filter(({ path }, at) => isPage(path) && pages.findIndex((other) => other.path === path) === at);
 }
 
-export interface Hit {
+export interface Section {
   path: string;
   /** The heading's anchor and text. */
   section: string;
   heading: string;
-  /** Sections with the words in their heading come first. */
-  isInHeading: boolean;
+  /** In lower case, with the heading. */
+  text: string;
 }
 
-const anchorOf = (heading: string) => heading.toLowerCase().replace(/[^\w -]/g, '').replaceAll(' ', '-');
+/** Makes the anchors of one page's headings, in their order. A repeated one is numbered, as on GitHub. */
+function anchors(): (heading: string) => string {
+  const counts = new Map<string, number>();
+  return (heading) => {
+    const anchor = heading.toLowerCase().replace(/[^\w -]/g, '').replaceAll(' ', '-');
+    const count = counts.get(anchor) ?? 0;
+    counts.set(anchor, count + 1);
+    return count === 0 ? anchor : `${anchor}-${count}`;
+  };
+}
 
-/** The sections that contain all the words, in any case. */
-export function find(pages: ReadonlyMap<string, string>, query: string): Hit[] {
+export function sectionsOf(path: string, markdown: string): Section[] {
+  const anchorOf = anchors();
+  const sections: Section[] = [];
+  for (const token of new Marked().lexer(markdown)) {
+    if (token.type === 'heading') sections.push({ path, section: anchorOf(String(token.text)), heading: String(token.text).replaceAll('`', ''), text: '' });
+    const last = sections.at(-1);
+    if (last) last.text += token.raw.toLowerCase();
+  }
+  return sections;
+}
+
+/** The sections that contain all the words, in any case. Those with the words in their heading come first. */
+export function find(sections: readonly Section[], query: string): Section[] {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
-  const has = (text: string) => words.length > 0 && words.every((word) => text.toLowerCase().includes(word));
-  return [...pages].flatMap(([path, markdown]) => {
-    const sections: { heading: string; text: string }[] = [];
-    for (const token of new Marked().lexer(markdown)) {
-      if (token.type === 'heading') sections.push({ heading: String(token.text), text: '' });
-      const last = sections.at(-1);
-      if (last) last.text += token.raw;
-    }
-    return sections.filter(({ text }) => has(text))
-      .map(({ heading }) => ({ path, section: anchorOf(heading), heading: heading.replaceAll('`', ''), isInHeading: has(heading) }));
-  }).sort((one, other) => Number(other.isInHeading) - Number(one.isInHeading));
+  const has = (text: string) => words.length > 0 && words.every((word) => text.includes(word));
+  const rank = ({ heading }: Section) => has(heading.toLowerCase()) ? 0 : 1;
+  return sections.filter(({ text }) => has(text)).sort((one, other) => rank(one) - rank(other));
 }
 
-const picture = (alt = '') => alt && `<i class="soft">(Picture in docs/images: ${alt.replace(/[<&]/g, ' ')})</i>`;
+/** The charts that a page shows. The node has no other pictures. */
+export function chartsOf(path: string, markdown: string): string[] {
+  return [...markdown.matchAll(/!\[[^\]]*\]\(([^)]+\.svg)\)/g)].map(([, link = '']) => resolve(link, path).pathname.slice(1));
+}
 
-/** A page of the manual as HTML. Its own HTML is left out, and pictures and links to other source files become text. */
-export function renderPage(path: string, markdown: string): string {
+const escaped = (text: string) => text.replace(/[&<>"]/g, (letter) => `&#${letter.charCodeAt(0)};`);
+
+/**
+ * A page of the manual as HTML. Its own HTML and its screenshots are left out. A link to a file that the node does not
+ * serve becomes text that names the file.
+ * @param charts The SVG text of each of `chartsOf`.
+ */
+export function renderPage(path: string, text: string, charts: ReadonlyMap<string, string> = new Map()): string {
+  const markdown = path.endsWith('.md') ? text : `# ${path}\n\n\`\`\`\`\n${text.trimEnd()}\n\`\`\`\``;
+  const anchorOf = anchors();
   return new Marked({
     tokenizer: { url: () => undefined }, // An address in running text is an example, not a link.
     renderer: {
-      html: ({ text }) => picture(/^<img .*alt="([^"]*)"/.exec(text)?.[1]),
-      image: ({ text }) => picture(text),
+      html: () => '',
+      image({ href, text }) {
+        const svg = charts.get(resolve(href, path).pathname.slice(1));
+        // Inline, because the page may not load pictures from the member to which it has failed over.
+        return svg ? `<span class="figure" tabindex="0"><img src="data:image/svg+xml,${encodeURIComponent(svg)}" alt="${escaped(text)}"></span>` : '';
+      },
       heading({ tokens, depth, text }) {
         return `<h${depth + 1} id="manual-${anchorOf(text)}">${this.parser.parseInline(tokens)}</h${depth + 1}>`;
       },
@@ -64,9 +91,12 @@ export function renderPage(path: string, markdown: string): string {
         if (/^https?:/.test(href)) return false;
         const url = resolve(href, path);
         const [page, text] = [url.pathname.slice(1), this.parser.parseInline(tokens)];
-        return isPage(page) ? `<a href="#/manual/${page}/${encodeURIComponent(url.hash.slice(1))}">${text}</a>` : text;
+        if (url.protocol !== 'file:') return text;
+        if (isPage(page)) return `<a href="#/manual/${page}/${encodeURIComponent(url.hash.slice(1))}">${text}</a>`;
+        return `${text} <span class="soft">(${text.includes(page) ? '' : `<code>${escaped(page)}</code> `}in the repository)</span>`;
       },
     },
   }).parse(markdown, { async: false })
-    .replaceAll('<pre>', '<pre tabindex="0">').replaceAll('<table>', '<table class="table" tabindex="0">').replaceAll('<th></th>', '<td></td>');
+    .replaceAll('<pre>', '<pre tabindex="0">').replaceAll('<table>', '<table class="table" tabindex="0">').replaceAll('<th></th>', '<td></td>')
+    .replaceAll('<p></p>', '');
 }
