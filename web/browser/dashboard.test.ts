@@ -124,6 +124,7 @@ test('a page that slept says what it has missed, and catches up', async () => {
   }
   const notice = page.getByRole('status').filter({ hasText: 'This page received no events for' });
   await notice.getByRole('link', { name: 'in Time' }).waitFor();
+  expect(await notice.locator('strong').textContent()).toMatch(/for (4[4-9] s|5\d s|\d min)/);
   await keep(page, 'slept');
   await notice.getByRole('button', { name: 'Close this message' }).click();
   const told = await status(0);

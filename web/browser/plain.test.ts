@@ -58,7 +58,7 @@ test('leadership is handed over on the leader\'s card, and what happened is chos
   await until('another leader', async () => await leader.count() === 1 && await leader.getAttribute('data-node') !== before);
   await page.getByRole('button', { name: 'Close (Esc)' }).click();
   await page.getByRole('list', { name: 'Recent events' }).getByRole('button', { name: /leads term/ }).last().press('Enter');
-  await page.waitForURL(/#\/time\/\d+$/);
+  await page.waitForURL(/#\/time\/[\d.]+$/);
   expect(errors).toEqual([]);
 });
 

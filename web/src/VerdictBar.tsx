@@ -3,7 +3,7 @@ import { linkTo } from './clusters/Clusters';
 import { cluster, info } from './live';
 import { homeUrl, rootUrl } from './node';
 import { verdictOf, type Verdict } from './recording/verdict';
-import { timeOfDay } from './recording/words';
+import { dayAndTime } from './recording/words';
 import { href, route } from './route';
 import { connection } from './stream';
 import { Icon } from './ui/icons';
@@ -13,7 +13,7 @@ const verdict = computed((): Verdict => {
   const now = connection.value;
   if (now.is === 'open') return verdictOf(cluster.value);
   if (now.is !== 'lost') return { level: 'unknown', text: 'Connecting to the cluster' };
-  return { level: 'unknown', text: `Disconnected from ${info.value?.node ?? 'the node'} since ${timeOfDay(now.since)}: the cluster's state is unknown` };
+  return { level: 'unknown', text: `Disconnected from ${info.value?.node ?? 'the node'} since ${dayAndTime(now.since)}: the cluster's state is unknown` };
 });
 
 // The verdict is a new object ten times a second; these change only when it reads differently.

@@ -65,7 +65,7 @@ export function startLive(onGap: (gap: Gap, since: number) => void): void {
     gaps.begin();
     const since = Date.now();
     setTimeout(() => {
-      const gap = gaps.end();
+      const gap = gaps.end(clusterNow() - (Date.now() - since));
       if (gap) onGap(gap, since);
     }, beginSpan);
   });

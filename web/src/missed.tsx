@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
 import { recent } from './live';
 import type { Gap } from './recording/gap';
-import { duration, timeOfDay } from './recording/words';
+import { dayAndTime, duration } from './recording/words';
 import { href } from './route';
 import { Button } from './ui/parts';
 import { recallLive } from './views/time/source';
@@ -35,10 +35,10 @@ export function MissedNotice() {
     <div class="notice calm" role="status">
       <strong>This page received no events for {duration(to - from)}</strong>
       <span>
-        from {timeOfDay(from)} to {timeOfDay(to)}.{' '}
+        from {dayAndTime(from)} to {dayAndTime(to)}.{' '}
         {known === null ? 'Loading what the nodes recorded in that time.'
           : 'problem' in known ? `The events of that time could not be loaded: ${known.problem}`
-            : <>What the nodes recorded in that time is <a href={href('time', String(Math.round(Math.min(known.from, to))))}>in Time</a>{known.from - from > bridged && `; events before ${timeOfDay(known.from)} are no longer available`}.</>}
+            : <>What the nodes recorded in that time is <a href={href('time', String(Math.min(known.from, to)))}>in Time</a>{known.from - from > bridged && `; events before ${dayAndTime(known.from)} are no longer available`}.</>}
       </span>
       <span class="push" />
       <Button look="quiet" icon="close" label="Close this message" onClick={() => { missed.value = null; }} />

@@ -83,17 +83,18 @@ describe('faults', () => {
   test('amounts are written as people do and sent as the node expects them', () => {
     const share = kinds.find((kind) => kind.kind === 'drop')?.amount;
     const width = kinds.find((kind) => kind.kind === 'bandwidth')?.amount;
-    expect(requestAmount(share, '30')).toBe(0.3);
-    expect(requestAmount(width, '20')).toBe(20_000);
-    expect(wrongAmount(share, '130')).toBe('Expected 0 to 100 %.');
-    expect(wrongAmount(share, 'much')).toBe('Expected a number.');
-    expect(wrongAmount(undefined, '')).toBe('');
+    expect(requestAmount(share, 30)).toBe(0.3);
+    expect(requestAmount(width, 20)).toBe(20_000);
+    expect(wrongAmount(share, 130)).toBe('Expected 0 to 100 %.');
+    expect(wrongAmount(share, null)).toBe('Expected a number.');
+    expect(wrongAmount(undefined, null)).toBe('');
   });
 
   test('what has ended can be done once more, unless it was over by itself', () => {
     const fault = { k: 'fault' as const, n: 'n1', t: 1, i: 1, id: 'a', text: '', ended: null };
     expect(again({ ...fault, kind: 'delay', from: ['n1'], to: ['n2'], amount: 50 })).toEqual({ kind: 'delay', from: ['n1'], to: ['n2'], amount: 50 });
     expect(again({ ...fault, kind: 'stop', nodes: ['n1'] })).toEqual({ kind: 'stop', nodes: ['n1'] });
+    expect(again({ ...fault, kind: 'kill', nodes: ['n1', 'n2'], until: 5001 })).toEqual({ kind: 'kill', nodes: ['n1', 'n2'], seconds: 5 });
     expect(again({ ...fault, kind: 'drop-next', from: ['n1'], to: ['n2'] })).toBeNull();
   });
 });

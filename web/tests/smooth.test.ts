@@ -5,6 +5,6 @@ test('smoothing neither fills a gap nor reaches across it', () => {
   expect(smoothed([0, 3, 6, null, 100, 200])).toEqual([3, 3, 3, null, 150, 150]);
 });
 
-test('the top of a stack is the total of what is known', () => {
-  expect(stacked([[1, 1], [2, null], [4, 4]])).toEqual([[1, 1], [3, null], [7, 5]]);
+test('a stack goes on above a node that is down, and has a gap only where nothing is known', () => {
+  expect(stacked([[1, null, null], [2, 2, null], [4, null, null]])).toEqual([[1, 0, null], [3, 2, null], [7, 2, null]]);
 });

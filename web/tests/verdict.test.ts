@@ -9,6 +9,7 @@ const members = ['n1', 'n2', 'n3'].map((name) => ({ name, kind: 'voter', url: ''
 const down = (n: string) => ({ k: 'reach', n, up: false });
 const leaderless = (n: string) => ({ k: 'state', n, role: 'pre-candidate', leader: null });
 const found = (level: Finding['level'], text = '') => ({ k: 'findings', findings: [{ level, text }] });
+const broken = (text: string, nodes: string[], code = 'disk-full') => ({ k: 'findings', findings: nodes.map((node) => ({ level: 'error', code, text, nodes: [node] })) });
 const advice = { level: 'warning', advisory: true, text: 'No TLS' };
 const reply = (t: number) => ({ k: 'message', m: 'HeartbeatReply', from: 'n3', t });
 
@@ -31,6 +32,12 @@ test.each<[string, string, object[]]>([
   ['warning', 'Slow disk', [found('warning', 'Slow disk')]],
   ['error', 'unavailable: 2 of 3 nodes are down', [down('n2'), down('n3'), leaderless('n1')]],
   ['error', 'no leader is elected', members.map(({ name }) => leaderless(name))],
+  ['warning', 'Writes are available. A follower’s disk', [broken('A follower’s disk', ['n3'])]],
+  ['warning', 'n3 is out of contact', [leaderless('n3'), broken('n3 has no leader', ['n3'], 'no-leader')]],
+  ['error', 'The leader’s disk', [broken('The leader’s disk', ['n1'])]],
+  ['error', 'Two disks', [broken('Two disks', ['n2', 'n3'])]],
+  ['error', 'The last follower’s disk', [down('n2'), broken('The last follower’s disk', ['n3'])]],
+  ['error', 'Other data', [broken('Other data', ['n3'], 'state-differs')]],
   ['error', 'NOSPACE', [found('error', 'NOSPACE')]],
   ['unknown', 'no majority confirms', [down('n2'), down('n3')]],
   ['unknown', 'no majority confirms', [down('n1')]],

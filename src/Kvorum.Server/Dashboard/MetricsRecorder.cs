@@ -52,7 +52,7 @@ internal sealed class MetricsRecorder(ServerContext context, StatusSources sourc
         _syncs = WriteDurations(json, "sync_ms"u8, metrics.Sync, _syncs);
         json.WriteNumber("keys"u8, status.KeyCount);
         json.WriteNumber("revision"u8, status.Revision);
-        json.WriteNumber("store_bytes"u8, status.EngineBytes);
+        json.WriteNumber("store_bytes"u8, status.DataBytes);
         json.WriteNumber("log_bytes"u8, status.WalBytes);
         json.WriteNumber("memory_bytes"u8, Environment.WorkingSet);
         json.WriteNumber("cluster_version"u8, status.ClusterVersion);

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Tests.Hosting;
+using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Peers;
 using Kvorum.Server.Tests.Rest;
 
@@ -33,6 +34,17 @@ public sealed class DashboardStreamTests
         await page.UntilReachAsync("n3", isUp: true);
         await late.UntilReachAsync("n3", isUp: true);
         await page.UntilStatesAsync("n3");
+    }
+
+    [Fact]
+    public async Task The_recorded_size_of_the_store_leaves_out_unused_space_as_the_status_does()
+    {
+        await using var cluster = await LabCluster.StartAsync(nodes: 1);
+        await cluster.PutUntilDoneAsync(1, "key", "value");
+
+        await LabCluster.WaitAsync("the size of the data", () => cluster.StatusOf(1) is { UnusedBytes: > 0 } status
+            && cluster.EventsOf(1, "metrics") is [.., var last]
+            && last.Contains($"\"store_bytes\":{status.DataBytes},", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -24,7 +24,7 @@ export interface LabStatus {
 }
 
 export type LinkFault = 'cut' | 'delay' | 'drop' | 'bandwidth' | 'drop-next';
-export type NodeFault = 'isolate' | 'slow-disk' | 'failing-disk' | 'clock' | 'stop' | 'pause';
+export type NodeFault = 'isolate' | 'slow-disk' | 'failing-disk' | 'clock' | 'stop' | 'pause' | 'kill';
 export type NodeAction = 'stop' | 'start' | 'pause' | 'resume' | 'kill' | 'restart' | 'campaign' | 'candidate';
 
 export interface FaultRequest {

@@ -1,5 +1,5 @@
 import type {
-  FaultEvent, Finding, LogCell, Member, MessageEvent, MetricsEvent, Peer, ReachEvent, RecordedEvent, Role, StateEvent,
+  FaultEvent, Finding, LogCell, Member, MessageEvent, MetricsEvent, NoteEvent, Peer, ReachEvent, RecordedEvent, Role, StateEvent,
   ViolationEvent,
 } from './format';
 
@@ -35,6 +35,8 @@ export interface NodeState {
   readonly up: boolean;
   /** When `up` became false. */
   readonly lostAt?: number;
+  /** When a member lost contact with it, if that alone made `up` false. Any later sign of life undoes it. */
+  readonly presumedDownAt?: number;
   /** The page is disconnected, so `up` is false although the node may be running. */
   readonly isUnknown?: boolean;
   /** When it was last heard of, null if that is unknown; and why it is not reached. */
@@ -58,6 +60,10 @@ export const logCellsMax = 240;
 const endedFaultsMax = 100;
 /** A node that is only known by what others tell is gone when they have not heard of it for so many milliseconds. */
 const silenceMax = 3000;
+/** A running node records its metrics every second. */
+const metricsIntervalMax = 2000;
+/** A dead node's last messages can arrive this long after its connection broke. */
+const lastMessagesMax = 500;
 /** Messages that put off an election. */
 const fromLeader = new Set(['AppendEntries', 'Heartbeat', 'InstallSnapshot']);
 /** A running node records its state every 10 s. */
@@ -100,12 +106,13 @@ export class ClusterState {
     if (event.t > this.changedAt && outdatesFindings(event, this.nodes.get(event.n))) this.changedAt = event.t;
     switch (event.k) {
       case 'state':
-        this.nodes.set(event.n, withState(this.node(event.n), event));
+        this.nodes.set(event.n, withState(alive(this.node(event.n)), event));
         this.hearOfOthers(event);
         break;
       case 'message': this.hear(event); break;
+      case 'note': this.hearOfContact(event); break;
       case 'reach': this.nodes.set(event.n, withReach(this.node(event.n), event)); break;
-      case 'metrics': this.nodes.set(event.n, { ...this.node(event.n), metrics: event }); break;
+      case 'metrics': this.nodes.set(event.n, { ...alive(this.node(event.n)), metrics: event }); break;
       case 'fault': this.begin(event); break;
       case 'healed': this.end(event.id, event.t); break;
       case 'lost': {
@@ -175,9 +182,21 @@ export class ClusterState {
     }
   }
 
+  /** Reachability is recorded only while a page is open. For other times, a node that records nothing is down once a member has lost it. */
+  private hearOfContact({ event, peer = '', t }: NoteEvent): void {
+    const node = this.nodes.get(peer);
+    if (!node) return;
+    const isSilent = node.told === null || (node.metrics !== null && t - node.metrics.t > metricsIntervalMax);
+    if (event === 'contact-lost' && node.up && isSilent) this.nodes.set(peer, { ...node, up: false, lostAt: undefined, presumedDownAt: t });
+    else if (event === 'contact-regained' && node.presumedDownAt !== undefined) this.nodes.set(peer, { ...alive(node), seen: t });
+  }
+
   private hear(event: MessageEvent): void {
     const sender = this.nodes.get(event.from);
-    if (sender && (sender.told === null || !sender.up)) this.nodes.set(event.from, { ...sender, seen: Math.max(sender.seen ?? 0, event.t) });
+    if (sender && (sender.told === null || !sender.up)) {
+      const isBack = event.t - (sender.presumedDownAt ?? Infinity) > lastMessagesMax;
+      this.nodes.set(event.from, { ...isBack ? alive(sender) : sender, seen: Math.max(sender.seen ?? 0, event.t) });
+    }
     const node = this.nodes.get(event.n);
     if (!node) return;
     if (fromLeader.has(event.m)) {
@@ -243,6 +262,10 @@ export function unknownNode(name: string): NodeState {
   };
 }
 
+function alive(node: NodeState): NodeState {
+  return node.presumedDownAt === undefined ? node : { ...node, up: true, presumedDownAt: undefined };
+}
+
 function withState(node: NodeState, event: StateEvent): NodeState {
   const role = event.role ?? node.role;
   const last = event.last ?? node.last;
@@ -271,8 +294,8 @@ function withState(node: NodeState, event: StateEvent): NodeState {
 
 function withReach(node: NodeState, event: ReachEvent): NodeState {
   return event.up
-    ? { ...node, up: true, seen: event.seen ?? event.t, why: '' }
-    : { ...node, up: false, seen: event.seen ?? node.seen, why: event.why ?? '', lostAt: event.t };
+    ? { ...node, up: true, seen: event.seen ?? event.t, why: '', presumedDownAt: undefined }
+    : { ...node, up: false, seen: event.seen ?? node.seen, why: event.why ?? '', lostAt: event.t, presumedDownAt: undefined };
 }
 
 /** Newer entries replace older ones from their first index on; what lies behind the end of the log is gone. */

@@ -124,6 +124,7 @@ export interface MetricsEvent extends Base {
 
 export interface Finding {
   level: 'ok' | 'warning' | 'error';
+  code?: string;
   text: string;
   advice?: string;
   /** Nothing is wrong yet. */

@@ -30,15 +30,20 @@ export class GapFinder {
     if (this.before?.has(event.n) && event.t < (this.first.get(event.n) ?? Infinity)) this.first.set(event.n, event.t);
   }
 
-  /** What was missed before this connection; null for nothing. To be asked when its first events have come. */
-  end(): Gap | null {
+  /**
+   * The time without a connection, if something of it was missed; else null. To be asked when the first events have come.
+   * @param connectedAt When this connection began, which is later than its first events.
+   */
+  end(connectedAt: number): Gap | null {
     let gap: Gap | null = null;
     for (const [node, to] of this.first) {
       const from = this.before?.get(node) ?? to;
-      if (!gap || to - from < gap.to - gap.from) gap = { from, to };
+      // The last events of a dead node come again with every connection.
+      const hasNews = (this.last.get(node) ?? 0) > from;
+      if (hasNews && (!gap || to - from < gap.to - gap.from)) gap = { from, to };
     }
     this.before = null;
     this.first.clear();
-    return gap && gap.to - gap.from >= gapMin ? gap : null;
+    return gap && gap.to - gap.from >= gapMin ? { from: gap.from, to: Math.max(gap.to, connectedAt) } : null;
   }
 }

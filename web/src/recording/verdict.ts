@@ -1,9 +1,13 @@
 import { isHeardByOthers, type ClusterState, type NodeState } from './cluster';
+import type { Finding } from './format';
 
 export interface Verdict {
   level: 'ok' | 'warning' | 'error' | 'unknown';
   text: string;
 }
+
+/** Findings which mean that clients may get wrong data, whichever nodes they name. */
+const endangerData = new Set(['duplicate-member', 'split-cluster', 'state-differs', 'two-leaders']);
 
 /** Whether the cluster accepts writes, in one sentence. */
 export function verdictOf(state: ClusterState): Verdict {
@@ -15,9 +19,12 @@ export function verdictOf(state: ClusterState): Verdict {
   if (!leader || voters.filter(follows).length <= voters.length / 2) return withoutQuorum(state, voters, voters.length < nodes.length ? 'voters' : 'nodes');
 
   const isChecked = findings.length > 0 && state.checkedAt >= state.changedAt;
-  const error = findings.find((finding) => finding.level === 'error');
+  const errors = findings.filter((finding) => finding.level === 'error');
+  const failing = new Set(errors.flatMap((finding) => finding.nodes ?? []));
+  const hasMajority = voters.filter((node) => follows(node) && !failing.has(node.name)).length > voters.length / 2;
+  const error = hasMajority ? errors.find((finding) => concernsAll(finding, leader)) : errors[0];
   const checking: Verdict = { level: 'unknown', text: `${leader.name} is the leader; checking the cluster's health` };
-  // An alarm or a full disk stops writes although there is a quorum.
+  // An alarm or full disks stop writes although there is a quorum. A failing minority of followers does not.
   if (error) return isChecked ? { level: 'error', text: error.text } : checking;
   const problems = [
     ...clause(nodes.filter((node) => isDown(node) && !isHeardByOthers(node, state.t)), 'down'),
@@ -26,10 +33,14 @@ export function verdictOf(state: ClusterState): Verdict {
   ];
   if (problems.length > 0) return { level: 'warning', text: `Writes are available, but ${problems.join(' and ')}` };
   if (!isChecked) return checking;
-  const warning = findings.find((finding) => finding.level === 'warning' && !finding.advisory)?.text;
+  const warning = (errors[0] ?? findings.find((finding) => finding.level === 'warning' && !finding.advisory))?.text;
   const fault = state.activeFaults[0]?.text;
   if (warning ?? fault) return { level: 'warning', text: `Writes are available. ${warning ?? `Injected fault: ${fault}`}` };
   return { level: 'ok', text: `Writes are available: ${nodes.length === 1 ? 'the only node is' : `all ${nodes.length} nodes are`} healthy` };
+}
+
+function concernsAll({ code = '', nodes = [] }: Finding, leader: NodeState): boolean {
+  return nodes.length === 0 || nodes.includes(leader.name) || endangerData.has(code);
 }
 
 function withoutQuorum(state: ClusterState, voters: NodeState[], noun: string): Verdict {

@@ -169,11 +169,16 @@ export function timeOfDay(t: number): string {
   return `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
 }
 
+/** Empty for today, else "Mar 4", or "Mar 4, 2025" in another year. */
+export function otherDay(t: number): string {
+  const [date, today] = [new Date(t), new Date()];
+  if (date.toDateString() === today.toDateString()) return '';
+  return date.toLocaleDateString('en', { month: 'short', day: 'numeric', year: date.getFullYear() === today.getFullYear() ? undefined : 'numeric' });
+}
+
 /** "13:05:09" today, else "Mar 4 13:05:09" */
 export function dayAndTime(t: number): string {
-  const date = new Date(t);
-  const isToday = date.toDateString() === new Date().toDateString();
-  return isToday ? timeOfDay(t) : `${date.toLocaleDateString('en', { month: 'short', day: 'numeric' })} ${timeOfDay(t)}`;
+  return `${otherDay(t)} ${timeOfDay(t)}`.trimStart();
 }
 
 /** "12.345 s" */

@@ -30,9 +30,8 @@ export function Cluster(_: { rest: string[] }) {
   useKeys('Cluster', [
     { key: ' ', text: 'Pause, and open this moment in Time', run: () => go('time', [String(Math.round(player.now()))]) },
     { key: 'n', text: 'Next node', run: () => setSelection({ node: next(names, selection) }) },
-    { key: 'Escape', text: 'Close the details', run: () => setSelection(null) },
   ]);
-  const look = (event: RecordedEvent) => go('time', [String(Math.round(event.t))]);
+  const look = (event: RecordedEvent) => go('time', [String(event.t)]);
   if (state.nodes.size === 0) return <Empty title="Waiting for the cluster"><p>No node has reported yet.</p></Empty>;
   return (
     <div class="cluster">

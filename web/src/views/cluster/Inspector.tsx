@@ -2,16 +2,13 @@ import type { ComponentChildren } from 'preact';
 import { isAdmin } from '../../auth/session';
 import { linkTo } from '../../clusters/Clusters';
 import { clientUrlOf } from '../../failover';
-import type { NodeAction } from '../../lab/actions';
-import { info } from '../../live';
+import { useKeys } from '../../keys';
 import { knowsCommit, type ClusterState, type NodeState } from '../../recording/cluster';
 import type { MessageEvent } from '../../recording/format';
-import { linkTroubles, nodeFaults } from '../../recording/faults';
 import { count, duration, purpose, roleWords } from '../../recording/words';
 import { Badge, Button } from '../../ui/parts';
 import { Terms } from '../../ui/Terms';
-import { say } from '../../ui/toast';
-import { busy, doEnd, doFault, doHandOver, doNode, doRemove } from '../lab/deeds';
+import { LinkActions, NodeActions, NodeFaults } from './Actions';
 import { byName } from './layout';
 import { wordsOf } from './NodeView';
 import type { Selection } from './Stage';
@@ -30,9 +27,10 @@ export interface InspectorProps {
 
 /** The fields of a node or a message, and what can be done to it. */
 export function Inspector({ selection, state, isPast = false, clock, onClose, children }: InspectorProps) {
-  const canAct = isAdmin.value && !isPast && info.value?.lab === true;
+  const canAct = isAdmin.value && !isPast;
   const node = 'node' in selection ? state.nodes.get(selection.node) : undefined;
   const title = 'node' in selection ? selection.node : selection.message.m;
+  useKeys('Details', [{ key: 'Escape', text: 'Close the details', run: onClose }]);
   return (
     <section class="inspector" aria-label={title}>
       <header>
@@ -45,16 +43,10 @@ export function Inspector({ selection, state, isPast = false, clock, onClose, ch
         {'node' in selection
           ? node && <NodeFields node={node} state={state} clock={clock} isPast={isPast} />
           : <MessageFields message={selection.message} clock={clock} />}
-        {!isPast && isAdmin.value && node?.up && node.role === 'leader' && state.members.filter((one) => one.kind === 'voter').length > 1 && (
-          <div class="actions">
-            <Button disabled={busy.value !== ''} onClick={() => void run(`${node.name} transferred its leadership`, doHandOver(node.name))}>Transfer leadership</Button>
-          </div>
-        )}
-        {canAct && ('node' in selection
-          ? node && <NodeActions node={node} state={state} />
-          : <LinkActions from={selection.message.from} to={selection.message.n} state={state} message={selection.message.m} />)}
+        {canAct && node && <NodeFaults name={node.name} />}
         {children}
       </div>
+      {canAct && ('node' in selection ? <NodeActions name={selection.node} /> : <LinkActions from={selection.message.from} to={selection.message.n} />)}
     </section>
   );
 }
@@ -135,62 +127,4 @@ function fieldText(name: string, value: unknown): string {
   if (typeof value === 'number') return count(value);
   if (Array.isArray(value) && value.length === 2 && (name === 'previous' || name === 'last')) return `${value[0]} of term ${value[1]}`;
   return typeof value === 'string' ? value : JSON.stringify(value);
-}
-
-/** One at a time; it can be undone in the Lab, and refusals are said there. */
-async function run(text: string, deed: Promise<boolean>): Promise<void> {
-  if (await deed) say(text);
-}
-
-const actions: { action: NodeAction; text: string; said: string; isFor: (node: NodeState, isPaused: boolean) => boolean }[] = [
-  { action: 'campaign', text: 'Start a pre-vote', said: 'starts a pre-vote', isFor: (node) => node.up && node.role !== 'leader' && node.role !== 'stopped' },
-  { action: 'candidate', text: 'Start an election', said: 'asks for votes', isFor: (node) => node.up && node.role !== 'leader' && node.role !== 'stopped' },
-  { action: 'stop', text: 'Stop Raft', said: 'is stopped', isFor: (node) => node.up && node.role !== 'stopped' },
-  { action: 'start', text: 'Start Raft', said: 'starts', isFor: (node) => node.role === 'stopped' && node.up },
-  { action: 'pause', text: 'Pause process', said: 'is paused', isFor: (node) => node.up },
-  { action: 'resume', text: 'Resume process', said: 'resumes', isFor: (_, isPaused) => isPaused },
-  { action: 'kill', text: 'Kill process', said: 'is killed', isFor: (node) => node.up },
-  { action: 'restart', text: 'Restart process', said: 'restarts', isFor: (node, isPaused) => !node.up && !isPaused },
-];
-
-function NodeActions({ node, state }: { node: NodeState; state: ClusterState }) {
-  const isBusy = busy.value !== '';
-  const faults = nodeFaults(state, node.name);
-  const isPaused = faults.some((fault) => fault.kind === 'pause');
-  return (
-    <div class="actions">
-      {actions.filter((one) => one.isFor(node, isPaused)).map((one) => (
-        <Button
-          key={one.action} look={one.action === 'kill' ? 'danger' : undefined} disabled={isBusy}
-          onClick={() => void run(`${node.name} ${one.said}`, doNode(node.name, one.action, `${one.text}: ${node.name}`))}
-        >
-          {one.text}
-        </Button>
-      ))}
-      {node.up && !faults.some((fault) => fault.kind === 'isolate') && (
-        <Button disabled={isBusy} onClick={() => void run(`${node.name} is isolated`, doFault({ kind: 'isolate', nodes: [node.name] }, `isolate ${node.name}`))}>Isolate</Button>
-      )}
-      {state.members.length > 1 && state.members.some((member) => member.name === node.name) && node.name !== info.value?.node && (
-        <Button look="danger" disabled={isBusy} onClick={() => void run(`${node.name} was removed`, doRemove(node.name))}>Remove from the cluster</Button>
-      )}
-      {faults.filter((fault) => !['stop', 'pause', 'kill'].includes(fault.kind)).map((fault) => (
-        <Button key={fault.id} disabled={isBusy} onClick={() => void run('Ended', doEnd(fault))}>End: {fault.text}</Button>
-      ))}
-    </div>
-  );
-}
-
-function LinkActions({ from, to, state, message }: { from: string; to: string; state: ClusterState; message: string }) {
-  const isBusy = busy.value !== '';
-  const trouble = linkTroubles(state).get(`${from}>${to}`);
-  const link = { from: [from], to: [to] };
-  return (
-    <div class="actions" title={message}>
-      <Button disabled={isBusy} onClick={() => void run(`The next message ${from} → ${to} is dropped`, doFault({ kind: 'drop-next', ...link }, `drop the next ${from} → ${to}`))}>Drop the next message</Button>
-      <Button disabled={isBusy} onClick={() => void run(`${from} → ${to}: 200 ms late`, doFault({ kind: 'delay', amount: 200, ...link }, `delay ${from} → ${to}`))}>Delay by 200 ms</Button>
-      {trouble
-        ? <Button disabled={isBusy} onClick={() => void run('Ended', doEnd(trouble.fault))}>End: {trouble.fault.text}</Button>
-        : <Button look="danger" disabled={isBusy} onClick={() => void run(`${from} → ${to} is cut`, doFault({ kind: 'cut', ...link }, `cut ${from} → ${to}`))}>Cut {from} → {to}</Button>}
-    </div>
-  );
 }

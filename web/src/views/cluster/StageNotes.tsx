@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { isHeardByOthers, isRunning, type ClusterState } from '../../recording/cluster';
-import { count, duration, timeOfDay } from '../../recording/words';
+import { count, dayAndTime, duration } from '../../recording/words';
 import { connection } from '../../stream';
 import { Terms } from '../../ui/Terms';
 import type { LivePlayer } from './player';
@@ -33,7 +33,7 @@ export function LiveTitle(props: { state: ClusterState; calm?: ClusterState }) {
   if (now.is !== 'lost' && (present.length === 0 || present.some((node) => node.up))) return <StageTitle {...props} />;
   return (
     <p class="stage-title">
-      <b>No contact with the cluster</b>{now.is === 'lost' && <span class="faint"> since {timeOfDay(now.since)}</span>}
+      <b>No contact with the cluster</b>{now.is === 'lost' && <span class="faint"> since {dayAndTime(now.since)}</span>}
     </p>
   );
 }

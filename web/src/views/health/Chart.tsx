@@ -13,7 +13,10 @@ export interface ChartProps {
   /** Index of each line's colour. */
   colors: readonly number[];
   unit: Unit;
-  /** The lines are running totals, and the areas between them are filled. */
+  /**
+   * The lines are running totals, and the areas between them are filled. The top line comes first, so that where a node
+   * adds nothing, the line of the node below covers its own.
+   */
   isStacked?: boolean;
   label: string;
   from: number;
@@ -94,7 +97,7 @@ function optionsOf(width: number, unit: Unit, now: { current: ChartProps }): uPl
         points: { show: () => false, size: 3.5, filter: (chart, line) => lonely(chart.data[line] as (number | null)[]) },
       })),
     ],
-    bands: now.current.isStacked ? now.current.colors.slice(1).map((_, below) => ({ series: [below + 2, below + 1] })) : [],
+    bands: now.current.isStacked ? now.current.colors.slice(1).map((_, above) => ({ series: [above + 1, above + 2] })) : [],
     hooks: {
       setCursor: [(chart) => now.current.onLook(chart.cursor.idx ?? null)],
       drawClear: [(chart) => drawElections(chart, now.current.elections)],

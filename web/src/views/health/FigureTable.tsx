@@ -1,7 +1,7 @@
 import { clusterNow, figures } from '../../live';
 import { Table } from '../../ui/parts';
 import { nameOfFigure, percentiles, rangeOf, say, shown, type Figure, type Percentile } from './figures';
-import { whyNone, type Frame } from './Health';
+import { whyNone, type Frame } from './frame';
 
 interface Line {
   title: string;

@@ -1,6 +1,6 @@
 import { cluster } from '../../live';
 import type { Finding } from '../../recording/format';
-import { timeOfDay } from '../../recording/words';
+import { dayAndTime } from '../../recording/words';
 import { connection } from '../../stream';
 import { Icon } from '../../ui/icons';
 import { verdictLevel } from '../../VerdictBar';
@@ -20,7 +20,7 @@ export function Findings() {
     : all.length === 0 || checkedAt < changedAt ? 'Checking the nodes…' : '';
   return (
     <section class={`findings${note ? ' stale' : ''}`} aria-label="What is wrong, and what to do" aria-live="polite">
-      {note && <p class="finding none">{note}{all.length > 0 && ` The last check was at ${timeOfDay(checkedAt)}.`}</p>}
+      {note && <p class="finding none">{note}{all.length > 0 && ` The last check was at ${dayAndTime(checkedAt)}.`}</p>}
       {findings.map((finding) => <One key={`${finding.text}${finding.nodes?.join()}`} finding={finding} />)}
     </section>
   );

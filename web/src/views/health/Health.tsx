@@ -2,9 +2,8 @@ import { computed, signal } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useKeys } from '../../keys';
 import { cluster, clusterNow, figures, figuresVersion, recent } from '../../live';
-import type { ClusterState } from '../../recording/cluster';
-import { seriesOf, stepOf, type LeaderChange, type Points } from '../../recording/series';
-import { duration, timeOfDay } from '../../recording/words';
+import { seriesOf, stepOf, type Points } from '../../recording/series';
+import { dayAndTime, duration } from '../../recording/words';
 import { remembered } from '../../remember';
 import { connection } from '../../stream';
 import { Button, Empty, Tabs } from '../../ui/parts';
@@ -14,6 +13,7 @@ import { Chart } from './Chart';
 import { describe, nameOfFigure, percentiles, rangeOf, say, shown, type Figure, type Percentile } from './figures';
 import { FigureTable } from './FigureTable';
 import { Findings } from './Findings';
+import { whyNone, type Frame } from './frame';
 import { NodeTable } from './NodeTable';
 import { smoothed, smoothedPoints, stacked } from './smooth';
 import { describeVersions } from './versions';
@@ -24,15 +24,6 @@ const span = remembered('health.minutes', '5', (value) => spans.some((one) => on
 const percentile = remembered<Percentile>('health.percentile', 'p99', (value) => percentiles.some((one) => one.value === value));
 const isSmooth = remembered('health.smooth', true, (value) => typeof value === 'boolean');
 const form = remembered<'charts' | 'table'>('health.form', 'charts', (value) => value === 'charts' || value === 'table');
-
-export interface Frame {
-  nodes: string[];
-  from: number;
-  to: number;
-  span: string;
-  elections: LeaderChange[];
-  state: ClusterState;
-}
 
 export function Health(_: { rest: string[] }) {
   const frame = useFrame(Number(span.value) * 60_000);
@@ -163,8 +154,9 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
   const drawn = useMemo(() => {
     const known = figure.hasSum ? figures.whereComplete(nodes, points.y, from, to) : points.y;
     const lines = isSmooth.value && (figure.unit === 'perSecond' || figure.unit === 'ms') ? known.map(smoothed) : known;
-    return { x: points.x, y: figure.hasSum ? stacked(lines) : lines };
+    return { x: points.x, y: figure.hasSum ? stacked(lines).toReversed() : lines };
   }, [points, isSmooth.value]);
+  const order = figure.hasSum ? nodes.toReversed() : nodes;
   const isPicking = looked !== null || marked !== null;
   const latest = (node: string) => frame.state.nodes.get(node)?.up ? figures.latest(node, name, clusterNow()) : null;
   const values = points.y.map((line, index) => looked === null ? latest(nodes[index] as string) : line[looked] ?? null);
@@ -176,12 +168,12 @@ function Card({ figure, frame, marked, looked, onLook }: CardProps) {
         <h2 title={figure.hint}>{figure.title}</h2>
         {sum !== null && (sum > 0 || !values.includes(null)) && <span class="sum">{values.includes(null) && 'at least '}{say(sum, figure.unit)}</span>}
         <span class="push" />
-        {looked !== null && <span class="small faint">{timeOfDay((points.x[looked] ?? 0) * 1000)}</span>}
+        {looked !== null && <span class="small faint">{dayAndTime((points.x[looked] ?? 0) * 1000)}</span>}
         {hasPercentiles && looked === null && <PercentileChoice />}
       </header>
       <Chart
-        points={drawn} isStacked={figure.hasSum} colors={nodes.map((node) => colorOf(frame, node))} unit={figure.unit} from={from} to={to} elections={frame.elections}
-        marked={marked === null ? -1 : nodes.indexOf(marked)} looked={looked} onLook={onLook}
+        points={drawn} isStacked={figure.hasSum} colors={order.map((node) => colorOf(frame, node))} unit={figure.unit} from={from} to={to} elections={frame.elections}
+        marked={marked === null ? -1 : order.indexOf(marked)} looked={looked} onLook={onLook}
         label={describe(hasPercentiles ? `${figure.title}, ${percentile.value}` : figure.title, figure.unit, nodes, points.y, frame.span)}
       />
       {isPicking && (
@@ -212,16 +204,6 @@ function overview(figure: Figure, nodes: readonly string[], values: readonly (nu
   return `${known > 1 ? 'Highest now: ' : ''}${highest} on ${nodes[values.indexOf(range.highest)]}`;
 }
 
-export function whyNone(figure: Figure, frame: Frame, node: string): string {
-  if (frame.state.nodes.get(node)?.isUnknown) return 'unknown';
-  if (frame.state.nodes.get(node)?.up === false) return 'unreachable';
-  if (figure.figure === 'behind') {
-    const { leader } = frame.state;
-    return leader?.name === node ? 'leader' : leader || frame.state.nodes.get(node)?.told == null ? '–' : 'no leader';
-  }
-  return figure.none ?? '–';
-}
-
 function PercentileChoice() {
   return (
     <span class="percentiles" role="group" aria-label="Percentile">
@@ -239,12 +221,12 @@ function PercentileChoice() {
 
 function Elections({ frame }: { frame: Frame }) {
   const { elections } = frame;
-  const span = figures.from > frame.from ? `the time since ${timeOfDay(figures.from)}, where the nodes' records begin` : frame.span;
+  const span = figures.from > frame.from ? `the time since ${dayAndTime(figures.from)}, where the nodes' records begin` : frame.span;
   const last = elections.at(-1);
   return (
     <p class="small soft elections">
       {last
-        ? <><i class="dash" /> {elections.length === 1 ? 'One leader change' : `${elections.length} leader changes`} in {span}. The latest was at {timeOfDay(last.t)}, when {last.node} won term {last.term}.</>
+        ? <><i class="dash" /> {elections.length === 1 ? 'One leader change' : `${elections.length} leader changes`} in {span}. The latest was at {dayAndTime(last.t)}, when {last.node} won term {last.term}.</>
         : <>No leader change in {span}.</>}
     </p>
   );

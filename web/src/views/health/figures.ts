@@ -37,7 +37,7 @@ export const shown: Figure[] = [
     hint: 'How long it takes to make the log durable. Every write waits for this on a majority.',
   },
   { title: 'Replication lag (entries)', unit: 'entries', figure: 'behind', none: 'leads', hint: 'Committed entries that a follower has not applied yet.' },
-  { title: 'Store', unit: 'bytes', figure: 'store', hint: 'All keys and values, with the history that is not compacted.' },
+  { title: 'Store', unit: 'bytes', figure: 'store', hint: 'All keys and values, with the history that is not compacted, as in “kvorum status”. Space that the engine holds unused is left out.' },
   { title: 'Log length (entries)', unit: 'entries', figure: 'entries', hint: 'Entries that have not been compacted into a snapshot.' },
   { title: 'Log files', unit: 'bytes', figure: 'log', isTableOnly: true, hint: 'Disk space of the write-ahead log. Its files are preallocated.' },
   { title: 'Memory', unit: 'bytes', figure: 'memory', hint: 'The resident memory of the process.' },

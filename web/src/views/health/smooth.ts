@@ -17,8 +17,9 @@ export function smoothed(line: Line): (number | null)[] {
   });
 }
 
-/** Each line on top of those before it. A gap stays a gap, and adds nothing to the lines above. */
+/** Each line on top of those before it. A line's gap counts as zero, so that the areas above keep their base, unless all have it. */
 export function stacked(lines: readonly Line[]): (number | null)[][] {
   const sums: number[] = [];
-  return lines.map((line) => line.map((value, at) => value === null ? null : (sums[at] = (sums[at] ?? 0) + value)));
+  const isKnown = (at: number) => lines.some((line) => line[at] !== null);
+  return lines.map((line) => line.map((value, at) => isKnown(at) ? (sums[at] = (sums[at] ?? 0) + (value ?? 0)) : null));
 }

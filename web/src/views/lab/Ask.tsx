@@ -4,6 +4,7 @@ import { askable, send, type Answer, type Method } from '../../lab/requests';
 import { cluster } from '../../live';
 import type { ClusterState } from '../../recording/cluster';
 import { timeOfDay } from '../../recording/words';
+import { useAction } from '../../ui/action';
 import { Button, Field } from '../../ui/parts';
 import { sayError } from '../../ui/toast';
 import { byName } from '../cluster/layout';
@@ -37,24 +38,19 @@ export function Ask({ state }: { state: ClusterState }) {
   const [key, setKey] = useState('colour');
   const [value, setValue] = useState('teal');
   const [node, setNode] = useState('');
-  const [isBusy, setBusy] = useState(false);
+  const action = useAction();
+  const [isWaiting, setWaiting] = useState(false);
   const chosen = names.includes(node) ? node : names[0] ?? '';
   const isWrite = method === 'put' || method === 'append';
   const one = methods.find((each) => each.method === method);
   const run = async () => {
     if (!key || !chosen) return;
-    setBusy(true);
-    try {
-      remember(await send({ node: chosen, method, key, ...(isWrite && { value }) }));
-    } catch (error) {
-      sayError(error);
-    } finally {
-      setBusy(false);
-    }
+    setWaiting(true);
+    remember(await send({ node: chosen, method, key, ...(isWrite && { value }) }).finally(() => setWaiting(false)));
   };
   return (
     <>
-      <form class="stack" onSubmit={(event) => { event.preventDefault(); void run(); }}>
+      <form class="stack" onSubmit={(event) => { event.preventDefault(); void action.run(run, sayError); }}>
         <div class="field">
           <div class="nodes wide" role="group" aria-label="Request">
             {methods.map((each) => (
@@ -78,7 +74,10 @@ export function Ask({ state }: { state: ClusterState }) {
           <Nodes label="On node" names={names} chosen={[chosen]} onChange={([name]) => setNode(name ?? '')} isSingle />
           {names.length < state.present.length && <span class="hint">Without a lab, requests go only to the node that serves this page.</span>}
         </div>
-        <div><Button look="main" type="submit" disabled={isBusy || !key || !chosen}>{isBusy ? 'Waiting for the response…' : `${one?.title} on ${chosen}`}</Button></div>
+        <div class="row">
+          <Button look="main" type="submit" busy={action.isBusy} disabled={!key || !chosen}>{one?.title} on {chosen}</Button>
+          {isWaiting && <span class="small soft">Waiting for the response…</span>}
+        </div>
       </form>
       <Answers />
     </>

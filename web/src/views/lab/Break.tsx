@@ -1,11 +1,12 @@
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { labStatus } from '../../lab/actions';
 import { info } from '../../live';
 import type { ClusterState } from '../../recording/cluster';
+import { NumberField } from '../../ui/NumberField';
 import { Button, Field } from '../../ui/parts';
-import { useEffect } from 'preact/hooks';
+import { sayError } from '../../ui/toast';
 import { byName } from '../cluster/layout';
-import { busy, doFault, doNode } from './deeds';
+import { deedAction, doFault } from './deeds';
 import { kinds, requestAmount, wrongAmount, type Kind } from './faultKinds';
 import { Nodes } from './Nodes';
 
@@ -22,11 +23,11 @@ export function Break({ state }: { state: ClusterState }) {
   const hasOwner = useOwner();
   const names = state.presentNames.sort(byName);
   const [kind, setKind] = useState<Kind>(kinds[0] as Kind);
-  const [from, setFrom] = useState<string[]>([]);
-  const [to, setTo] = useState<string[]>([]);
-  const [nodes, setNodes] = useState<string[]>([]);
+  const [from, setFrom] = useChosen(names);
+  const [to, setTo] = useChosen(names);
+  const [nodes, setNodes] = useChosen(names);
   const [isBoth, setBoth] = useState(false);
-  const [amount, setAmount] = useState('');
+  const [amount, setAmount] = useState(kind.amount?.usual ?? null);
   const [seconds, setSeconds] = useState(0);
   const [isTried, setTried] = useState(false);
 
@@ -34,22 +35,23 @@ export function Break({ state }: { state: ClusterState }) {
   const pairs = from.some((a) => to.some((b) => a !== b));
   const wrongTarget = onLinks ? (pairs ? '' : 'Choose a sender and a different receiver.')
     : nodes.length > 0 ? '' : 'Choose at least one node.';
-  const text = amount || String(kind.amount?.usual ?? '');
-  const wrong = wrongAmount(kind.amount, text);
+  const wrong = wrongAmount(kind.amount, amount);
   const isMissing = kind.needsOwner === true && !hasOwner;
 
   const choose = (name: string) => {
-    setKind(kinds.find((one) => one.kind === name) ?? kind);
-    setAmount('');
+    const next = kinds.find((one) => one.kind === name) ?? kind;
+    setKind(next);
+    setAmount(next.amount?.usual ?? null);
     setTried(false);
   };
+  const submit = (event: Event) => {
+    event.preventDefault();
+    setTried(wrongTarget !== '');
+    if (!wrongTarget && !wrong && !isMissing) void deedAction.run(run, sayError);
+  };
   const run = async () => {
-    setTried(true);
-    if (wrongTarget || wrong || isMissing) return;
-    const more = { amount: requestAmount(kind.amount, text), ...(seconds > 0 && !kind.isOnce && { seconds }) };
-    if (kind.kind === 'kill') {
-      for (const node of nodes) await doNode(node, 'kill', `kill ${node}`);
-    } else if (!onLinks) {
+    const more = { amount: requestAmount(kind.amount, amount), ...(seconds > 0 && !kind.isOnce && { seconds }) };
+    if (!onLinks) {
       await doFault({ kind: kind.kind, nodes, ...more }, `${kind.title.toLowerCase()}: ${nodes.join(', ')}`);
     } else {
       const kindOfLink = kind.kind;
@@ -64,11 +66,10 @@ export function Break({ state }: { state: ClusterState }) {
         }
       }
     }
-    setTried(false);
   };
 
   return (
-    <form class="stack" onSubmit={(event) => { event.preventDefault(); void run(); }}>
+    <form class="stack" onSubmit={submit}>
       <Field label="Fault" hint={kind.hint}>
         {(a) => (
           <select {...a} value={kind.kind} onChange={(event) => choose(event.currentTarget.value)}>
@@ -88,9 +89,7 @@ export function Break({ state }: { state: ClusterState }) {
       )}
       <div class="pair">
         {kind.amount && (
-          <Field label={`${kind.amount.label}${kind.amount.unit ? ` (${kind.amount.unit})` : ''}`} wrong={wrong}>
-            {(a) => <input {...a} inputMode="decimal" value={text} onInput={(event) => setAmount(event.currentTarget.value)} />}
-          </Field>
+          <NumberField label={`${kind.amount.label}${kind.amount.unit ? ` (${kind.amount.unit})` : ''}`} wrong={wrong} value={amount} onChange={setAmount} />
         )}
         {!kind.isOnce && (
           <Field label="Duration">
@@ -102,11 +101,17 @@ export function Break({ state }: { state: ClusterState }) {
           </Field>
         )}
       </div>
+      <div><Button look="main" type="submit" busy={deedAction.isBusy} disabled={isMissing}>{kind.title}</Button></div>
       {isMissing && <p class="small soft">This fault needs a cluster that was started with <code>kvorum up --lab</code>.</p>}
       {isTried && wrongTarget && <p class="small wrong" role="alert">{wrongTarget}</p>}
-      <div><Button look="main" type="submit" disabled={busy.value !== '' || isMissing}>{kind.title}</Button></div>
     </form>
   );
+}
+
+/** A choice of nodes, without those that have left the cluster since. */
+function useChosen(names: readonly string[]): [string[], (chosen: string[]) => void] {
+  const [chosen, setChosen] = useState<string[]>([]);
+  return [chosen.filter((name) => names.includes(name)), setChosen];
 }
 
 function option(kind: Kind) {

@@ -2,11 +2,11 @@ import { useEffect, useReducer } from 'preact/hooks';
 import { useKeys } from '../../keys';
 import { clusterNow } from '../../live';
 import type { ClusterState, Fault } from '../../recording/cluster';
-import { duration, timeOfDay } from '../../recording/words';
+import { dayAndTime, duration } from '../../recording/words';
 import { connection } from '../../stream';
-import { Button } from '../../ui/parts';
+import { ActionButton } from '../../ui/ActionButton';
 import { useOwner } from './Break';
-import { busy, deeds, doAdd, doEnd, doHealAll, undoLast } from './deeds';
+import { deedAction, deeds, doAdd, doEnd, doHealAll, undoLast } from './deeds';
 
 /** What is broken just now: by whom, since when, until when; and how to end it. */
 export function FaultList({ state, canBreak }: { state: ClusterState; canBreak: boolean }) {
@@ -31,9 +31,9 @@ export function FaultList({ state, canBreak }: { state: ClusterState; canBreak: 
         <span class="push" />
         {canBreak && (
           <>
-            {last && <Button look="quiet" icon="undo" label={`Undo: ${last.text} (u)`} disabled={busy.value !== ''} onClick={() => void undoLast()}>Undo</Button>}
-            {hasOwner && <Button look="quiet" icon="plus" label="Add a node: start a new one and join it" disabled={busy.value !== ''} onClick={() => void doAdd()}>Add a node</Button>}
-            <Button icon="check" disabled={busy.value !== '' || faults.length === 0} label="Heal all faults (h)" onClick={() => void doHealAll()}>Heal all</Button>
+            <ActionButton look="quiet" icon="undo" label={last ? `Undo: ${last.text} (u)` : 'Undo (u)'} disabled={!last} action={deedAction} run={undoLast}>Undo</ActionButton>
+            <ActionButton look="quiet" icon="plus" label="Add a node: start a new one and join it" disabled={!hasOwner} run={doAdd}>Add a node</ActionButton>
+            <ActionButton icon="check" label="Heal all faults (h)" disabled={faults.length === 0} action={deedAction} run={doHealAll}>Heal all</ActionButton>
           </>
         )}
       </header>
@@ -43,10 +43,10 @@ export function FaultList({ state, canBreak }: { state: ClusterState; canBreak: 
             <li key={fault.id}>
               <span class="what">{sentenceOf(fault)}</span>
               <span class="faint small when">
-                {fault.owner && fault.owner !== 'page' ? `${fault.owner}, ` : ''}since {timeOfDay(fault.t)}
+                {fault.owner && fault.owner !== 'page' ? `${fault.owner}, ` : ''}since {dayAndTime(fault.t)}
                 {fault.until ? `, ends in ${duration(Math.max(0, Math.ceil((fault.until - clusterNow()) / 1000) * 1000))}` : ''}
               </span>
-              {canBreak && <Button look="quiet" icon="close" label={`End: ${fault.text}`} disabled={busy.value !== ''} onClick={() => void doEnd(fault)} />}
+              {canBreak && <ActionButton look="quiet" icon="close" label={`End: ${fault.text}`} action={deedAction} run={() => doEnd(fault)} />}
             </li>
           ))}
         </ul>

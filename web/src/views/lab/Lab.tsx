@@ -53,7 +53,6 @@ export function Lab({ rest }: { rest: string[] }) {
     { key: 'b', text: 'Break', run: () => go('lab') },
     { key: 'a', text: 'Ask', run: () => go('lab', ['ask']) },
     { key: 't', text: 'Tours', run: () => go('lab', ['tours']) },
-    ...(selection ? [{ key: 'Escape', text: 'Close the details', run: () => setSelection(null) }] : []),
   ]);
   if (state.nodes.size === 0) return <Empty title="Waiting for the cluster"><p>No node has reported yet.</p></Empty>;
   return (
@@ -74,16 +73,17 @@ export function Lab({ rest }: { rest: string[] }) {
         {isTour && (
           // It goes on while somebody looks at a node: leaving it would heal everything.
           <div class="whole" hidden={selection !== null}>
-            <TourCard id={rest[1] ?? ''} at={Math.max(0, Number(rest[2] ?? 1) - 1 || 0)} />
+            <TourCard id={rest[1] ?? ''} at={Math.max(0, Number(rest[2] ?? 1) - 1 || 0)} isHidden={selection !== null} />
           </div>
         )}
-        {!isTour && !selection && (
-          <>
+        {!isTour && (
+          // Hidden, not removed, so that its forms keep what was typed.
+          <div class="whole forms" hidden={selection !== null}>
             <Tabs label="Lab" tabs={tabs} value={tab} onChange={(value) => go('lab', value === 'break' ? [] : [value])} />
             <div class="inside" role="tabpanel" aria-label={tabs.find((one) => one.value === tab)?.text}>
               {!canBreak && tab !== 'ask' ? <NoLab /> : tab === 'ask' ? <Ask state={state} /> : tab === 'tours' ? <LiveTours voters={state.members.filter((member) => member.kind === 'voter').length || undefined} /> : <Break state={state} />}
             </div>
-          </>
+          </div>
         )}
       </aside>
       <div class="below">

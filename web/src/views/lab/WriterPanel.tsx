@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { useKeys } from '../../keys';
 import { askable } from '../../lab/requests';
 import type { ClusterState } from '../../recording/cluster';
-import { Button } from '../../ui/parts';
+import { ActionButton } from '../../ui/ActionButton';
 import { byName } from '../cluster/layout';
 import { Nodes } from './Nodes';
 import { Strip } from './Strip';
@@ -26,7 +26,7 @@ export function WriterPanel({ state }: { state: ClusterState }) {
     <section class="panel writer" aria-label="Test writer">
       <header>
         <h2>Test writer</h2>
-        <Button look={isRunning ? undefined : 'main'} icon={isRunning ? 'pause' : 'play'} onClick={toggle}>{isRunning ? 'Stop' : 'Write'}</Button>
+        <ActionButton look={isRunning ? undefined : 'main'} icon={isRunning ? 'pause' : 'play'} run={async () => toggle()}>{isRunning ? 'Stop' : 'Write'}</ActionButton>
         <span class="small soft">to</span>
         <Nodes label={`Nodes to write to, at most ${lanesMax}`} names={names} chosen={effective} onChange={choose} max={lanesMax} />
         {names.length < state.present.length && <span class="small faint">only: other nodes require access to the lab</span>}

@@ -13,7 +13,7 @@ export interface Amount {
 }
 
 export interface Kind {
-  kind: LinkFault | NodeFault | 'kill';
+  kind: LinkFault | NodeFault;
   title: string;
   on: 'links' | 'nodes';
   /** What people will see. */
@@ -45,7 +45,7 @@ export const kinds: readonly Kind[] = [
   { kind: 'isolate', title: 'Isolate', on: 'nodes', hint: 'The node cannot reach its peers; clients can still reach it.' },
   { kind: 'stop', title: 'Stop Raft', on: 'nodes', hint: 'Raft stops on the node; its HTTP server keeps running.' },
   { kind: 'pause', title: 'Pause the process', on: 'nodes', hint: 'The process freezes, as in a long pause of its machine.', needsOwner: true },
-  { kind: 'kill', title: 'Kill the process', on: 'nodes', hint: 'Like kill -9: anything held only in memory is lost.', needsOwner: true },
+  { kind: 'kill', title: 'Kill the process', on: 'nodes', hint: 'Like kill -9: anything held only in memory is lost. If no node is left, all restart after 3 s.', needsOwner: true },
   {
     kind: 'slow-disk', title: 'Slow disk', on: 'nodes', hint: 'Each sync takes longer, and so does every response that waits for one.',
     amount: { label: 'By', usual: 100, ...ms },
@@ -58,24 +58,28 @@ export const kinds: readonly Kind[] = [
 ];
 
 /** What is wrong with an amount, in words; empty when nothing is. */
-export function wrongAmount(amount: Amount | undefined, text: string): string {
+export function wrongAmount(amount: Amount | undefined, value: number | null): string {
   if (!amount) return '';
-  const value = Number(text.replace(',', '.'));
-  if (text.trim() === '' || !Number.isFinite(value)) return 'Expected a number.';
+  if (value === null) return 'Expected a number.';
   const unit = amount.unit ? ` ${amount.unit}` : '';
   return value < amount.min || value > amount.max
     ? `Expected ${amount.min.toLocaleString('en')} to ${amount.max.toLocaleString('en')}${unit}.` : '';
 }
 
 /** Milliseconds, shares or bytes, as the request has them. */
-export function requestAmount(amount: Amount | undefined, text: string): number | undefined {
-  return amount && Math.round((Number(text.replace(',', '.')) / amount.scale) * 1000) / 1000;
+export function requestAmount(amount: Amount | undefined, value: number | null): number | undefined {
+  return amount && value !== null ? Math.round((value / amount.scale) * 1000) / 1000 : undefined;
 }
 
 /** The same fault once more, for undoing its end; null for what cannot be repeated as a request. */
 export function again(fault: Fault): FaultRequest | null {
   const kind = kinds.find((one) => one.kind === fault.kind);
-  if (!kind || kind.kind === 'kill' || kind.isOnce) return null;
+  if (!kind || kind.isOnce) return null;
   const target = kind.on === 'links' ? { from: fault.from, to: fault.to } : { nodes: fault.nodes };
-  return { kind: kind.kind, ...target, ...(kind.amount && fault.amount != null && { amount: fault.amount }) };
+  return { kind: kind.kind, ...target, seconds: secondsOf(fault), ...(kind.amount && fault.amount != null && { amount: fault.amount }) };
+}
+
+/** How long it was meant to last; undefined for a fault that lasts until it is healed. */
+export function secondsOf({ t, until }: Fault): number | undefined {
+  return until ? Math.max(1, Math.round((until - t) / 1000)) : undefined;
 }

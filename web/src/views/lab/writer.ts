@@ -63,6 +63,12 @@ export function stopWriter(): void {
   if (writer.peek().until !== null) writer.value = { ...writer.peek(), until: null };
 }
 
+/** Stops, and forgets the earlier writes and their gaps. */
+export function resetWriter(): void {
+  stopWriter();
+  writer.value = { ...writer.peek(), lanes: [] };
+}
+
 async function write(lane: Lane, id: number, until: number): Promise<void> {
   const key = writerKey(lane.node);
   while (id === run) {

@@ -70,7 +70,7 @@ export function RecordedTour({ loaded: { take, recording, scenes }, at }: { load
         {selection && <Inspector selection={selection} state={state} isPast clock={simulatedTime} onClose={() => setSelection(null)} />}
         <div class="whole" hidden={selection !== null}>
           <TourFrame
-            tour={take.tour} at={at} reached={reached} linkTo={(step) => href('learn', take.id, String(step + 1))} exitLink={href('learn')}
+            tour={take.tour} at={at} reached={reached} linkTo={(step) => href('learn', take.id, String(step + 1))} exitLink={href('learn')} isHidden={selection !== null}
             onAct={isSummary ? undefined : onAct ?? finish} onRestart={() => { go('learn', [take.id, '1'], true); setPlayed(0); }} subtitle={<Safeguard take={take} at={at} />}
           >
             {isSummary ? <Summary tour={take.tour} results={scenes.map(({ step, end }) => resultOf(step, end))}><Onward take={take} /></Summary> : (

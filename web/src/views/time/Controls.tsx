@@ -1,11 +1,11 @@
 import type { ComponentChildren } from 'preact';
+import { ActionButton } from '../../ui/ActionButton';
 import { Button } from '../../ui/parts';
-import { sayError } from '../../ui/toast';
 import { paces, paceText, type TimePlayer } from './player';
 import { saveFile, source } from './source';
 
-export function Controls({ player, clock, onPlay, onNow, onPace, onStep, onStart, onOpen, children }: {
-  player: TimePlayer; clock: (t: number) => string; onPlay: () => void; onNow: () => void; onPace: (pace: number) => void;
+export function Controls({ player, day, clock, onPlay, onNow, onPace, onStep, onStart, onOpen, children }: {
+  player: TimePlayer; day: string; clock: (t: number) => string; onPlay: () => void; onNow: () => void; onPace: (pace: number) => void;
   onStep: (by: 1 | -1) => void; onStart: () => void; onOpen: () => void; children?: ComponentChildren;
 }) {
   const isMoving = player.isPlaying || player.isNow;
@@ -16,6 +16,7 @@ export function Controls({ player, clock, onPlay, onNow, onPace, onStep, onStart
       <Button icon={isMoving ? 'pause' : 'play'} label={isMoving ? 'Pause (Space)' : 'Play (Space)'} onClick={onPlay} />
       <Button look="quiet" icon="forward" label="One event forward (→)" onClick={() => onStep(1)} />
       <Button look="quiet" icon="end" label={player.isLive ? 'Now (N)' : 'To the end (N)'} onClick={onNow} />
+      {day && <span class="day">{day}</span>}
       <output class="clock">{clock(player.shown)}</output>
       <label class="pace small">
         <span class="unseen">Speed</span>
@@ -27,7 +28,7 @@ export function Controls({ player, clock, onPlay, onNow, onPace, onStep, onStart
       </label>
       {children}
       <span class="push" />
-      <Button look="quiet" icon="save" onClick={() => void saveFile(source.value).catch(sayError)}>Save</Button>
+      <ActionButton look="quiet" icon="save" run={() => saveFile(source.value)}>Save</ActionButton>
       <Button look="quiet" icon="open" onClick={onOpen}>Open a file</Button>
     </div>
   );

@@ -1,11 +1,11 @@
-import { useEffect, useMemo, useReducer, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useReducer, useRef, useState } from 'preact/hooks';
 import { useKeys } from '../../keys';
 import { recent } from '../../live';
 import { connection } from '../../stream';
 import type { RecordedEvent } from '../../recording/format';
 import { lanesOf, lateText, type Lanes } from '../../recording/lanes';
 import { Recording } from '../../recording/recording';
-import { duration, isStory, simulatedTime, timeOfDay } from '../../recording/words';
+import { dayAndTime, duration, isStory, otherDay, simulatedTime, timeOfDay } from '../../recording/words';
 import { go, route } from '../../route';
 import { Button, Empty } from '../../ui/parts';
 import { sayError } from '../../ui/toast';
@@ -37,10 +37,13 @@ export function Time({ rest }: { rest: string[] }) {
   const [current, setCurrent] = useState<RecordedEvent | undefined>();
   const lanes = useLanes(recording, isLive);
   const input = useRef<HTMLInputElement>(null);
-  const clock = isLive || header.source === 'cluster' ? preciseTime : simulatedTime;
+  const hasDates = isLive || header.source === 'cluster';
+  const clock = hasDates ? preciseTime : simulatedTime;
 
   const isOpen = connection.value.is === 'open';
   useEffect(() => { if (isOpen) void recallLive(); }, [isOpen]);
+  // A link names a moment of the live cluster.
+  useLayoutEffect(() => { if (rest[0] && !isLive) closeFile(); }, [rest[0]]);
   // A link may lead to a time that is still to be read.
   const wanted = useRef<number | null>(null);
   const linked = useRef('');
@@ -50,15 +53,16 @@ export function Time({ rest }: { rest: string[] }) {
     linked.current = '';
   }, [player, rest[0]]);
   // The address names the paused moment. Browsers limit how often it may change, so it waits for a drag to rest.
-  const moment = isLive && !player.isNow && !player.isPlaying ? String(Number(player.shown.toFixed(3))) : '';
+  const moment = isLive && !player.isNow && !player.isPlaying ? String(player.shown) : '';
   useEffect(() => {
     const timer = setTimeout(() => {
-      if (wanted.current !== null || route.peek().view !== 'time' || moment === (route.peek().rest[0] ?? '')) return;
+      const isLeft = route.peek().view !== 'time' || source.peek().recording !== recording;
+      if (wanted.current !== null || isLeft || moment === (route.peek().rest[0] ?? '')) return;
       linked.current = moment;
       go('time', moment ? [moment] : [], true);
     }, linkDelay);
     return () => clearTimeout(timer);
-  }, [moment]);
+  }, [moment, recording]);
   const hasEvents = recording.length > 0;
   const hasReachedLink = Number(rest[0]) <= player.end; // A new stream starts in the past.
   useEffect(() => {
@@ -133,7 +137,7 @@ export function Time({ rest }: { rest: string[] }) {
     { key: '+', text: 'Faster', run: () => setPace(paces[Math.min(paces.length - 1, paces.indexOf(player.pace as 1) + 1)] ?? 1) },
     { key: 'Home', text: 'To the beginning', run: () => seek(recording.from) },
     { key: 'n', text: isLive ? 'Back to now' : 'To the end', run: toNow },
-    { key: 'Escape', text: 'Close the details, or return to the present', run: () => selection ? setSelection(null) : toNow() },
+    ...selection ? [] : [{ key: 'Escape', text: isLive ? 'Back to now' : 'To the end', run: toNow }],
   ]);
   const drop = (event: DragEvent) => {
     event.preventDefault();
@@ -165,7 +169,7 @@ export function Time({ rest }: { rest: string[] }) {
     <div class={`time${isPast ? ' past' : ''}`} onDragOver={(event) => event.preventDefault()} onDrop={drop}>
       <section class="panel when" aria-label="Time">
         <Controls
-          player={player} clock={clock} onPlay={play} onNow={toNow} onPace={setPace} onStep={(by) => step(by, isEvent)}
+          player={player} day={hasDates ? otherDay(player.shown) : ''} clock={clock} onPlay={play} onNow={toNow} onPace={setPace} onStep={(by) => step(by, isEvent)}
           onOpen={() => input.current?.click()} onStart={() => seek(recording.from)}
         >
           {isPast && (
@@ -191,7 +195,7 @@ export function Time({ rest }: { rest: string[] }) {
           <p class="small problem">The linked moment is older than the nodes’ recordings. This is the earliest one available.</p>
         )}
         {problems.map((problem) => <p class="small problem" key={problem}>{problem}</p>)}
-        {!isReading.value && lanes.late.length > 0 && <p class="small faint">{lateText(lanes.late, clock === preciseTime ? timeOfDay : clock)}</p>}
+        {!isReading.value && lanes.late.length > 0 && <p class="small faint">{lateText(lanes.late, hasDates ? dayAndTime : clock)}</p>}
         {isReading.value && <p class="small faint" role="status">{isReading.value}</p>}
         <Timeline lanes={lanes} view={view} now={player.shown} clock={clock} onSeek={seek} onZoom={zoomBy} />
         <input
@@ -208,14 +212,14 @@ export function Time({ rest }: { rest: string[] }) {
         <Stage state={state} player={player} selected={selection} onSelect={setSelection} />
       </section>
       <section class={`panel side${selection ? ' open' : ''}`} aria-label="Events and details">
-        {selection ? <Inspector selection={selection} state={state} isPast={!player.isNow} clock={clock} onClose={() => setSelection(null)} /> : (
+        {selection ? <Inspector selection={selection} state={state} isPast={!player.isNow} clock={hasDates ? preciseDayAndTime : clock} onClose={() => setSelection(null)} /> : (
           <>
             <header>
               <h2>Events</h2>
               <span class="push" />
               <label class="small row"><input type="checkbox" checked={withMessages} onChange={(event) => setWithMessages(event.currentTarget.checked)} />Messages</label>
             </header>
-            {listed.length > 0 ? <EventList events={listed} clock={clock} current={player.isNow ? undefined : current ?? past} onPick={show} label="Events" />
+            {listed.length > 0 ? <EventList events={listed} clock={hasDates ? preciseDayAndTime : clock} current={player.isNow ? undefined : current ?? past} onPick={show} label="Events" />
               : <p class="faint">Elections, faults and membership changes appear here.</p>}
           </>
         )}
@@ -269,4 +273,8 @@ function listAround(events: readonly RecordedEvent[] | Recording, t: number, isL
 
 function preciseTime(t: number): string {
   return `${timeOfDay(t)}.${String(Math.floor(t) % 1000).padStart(3, '0')}`;
+}
+
+function preciseDayAndTime(t: number): string {
+  return `${otherDay(t)} ${preciseTime(t)}`.trimStart();
 }

@@ -8,7 +8,7 @@ import { doStep, held, leaveTour, openTour, restartTour, shown, type Shown } fro
 import { StepText, Summary, TourFrame } from './TourParts';
 
 /** A tour on the real cluster, one step at a time. */
-export function TourCard({ id, at }: { id: string; at: number }) {
+export function TourCard({ id, at, isHidden }: { id: string; at: number; isHidden: boolean }) {
   useEffect(() => { void openTour(id, at); }, [id, at]);
   useEffect(() => () => { void leaveTour(); }, []);
   const view = shown.value;
@@ -19,7 +19,7 @@ export function TourCard({ id, at }: { id: string; at: number }) {
   return (
     <TourFrame
       tour={view.tour} at={view.at} reached={view.reached} linkTo={(step) => href('lab', 'tour', id, String(step + 1))}
-      exitLink={href('lab', 'tours')} onAct={onAct} onRestart={isPreparing ? undefined : () => void restartTour()}
+      exitLink={href('lab', 'tours')} isHidden={isHidden} onAct={onAct} onRestart={isPreparing ? undefined : () => void restartTour()}
     >
       {!view.situation ? <Waiting view={view} /> : view.at < view.tour.steps.length ? <StepView view={view} onAct={onAct} /> : <End view={view} />}
     </TourFrame>

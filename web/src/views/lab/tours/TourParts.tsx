@@ -17,6 +17,8 @@ export interface FrameProps {
   reached: number;
   linkTo: (step: number) => string;
   exitLink: string;
+  /** The details of a node or message cover it, and Esc closes those. */
+  isHidden: boolean;
   /** Runs the step that is shown; missing while that is not possible. */
   onAct?: () => void;
   onRestart?: () => void;
@@ -24,7 +26,7 @@ export interface FrameProps {
   children: ComponentChildren;
 }
 
-export function TourFrame({ tour, at, reached, linkTo, exitLink, onAct, onRestart, subtitle, children }: FrameProps) {
+export function TourFrame({ tour, at, reached, linkTo, exitLink, isHidden, onAct, onRestart, subtitle, children }: FrameProps) {
   const last = tour.steps.length;
   const isDone = at < reached;
   const turn = (to: number) => { if (to >= 0 && to <= last) location.hash = linkTo(to); };
@@ -32,7 +34,7 @@ export function TourFrame({ tour, at, reached, linkTo, exitLink, onAct, onRestar
   useKeys('Tour', [
     { key: 'ArrowRight', text: 'Run the step, or go to the next one', run: () => isDone ? turn(at + 1) : onAct?.() },
     { key: 'ArrowLeft', text: 'Previous step', run: () => turn(at - 1) },
-    { key: 'Escape', text: 'Leave the tour', run: leave },
+    ...isHidden ? [] : [{ key: 'Escape', text: 'Leave the tour', run: leave }],
   ]);
   useEffect(() => () => { guesses.value = {}; }, [tour]);
   const page = useStartOfStep(at);
@@ -58,7 +60,7 @@ export function TourFrame({ tour, at, reached, linkTo, exitLink, onAct, onRestar
         <span class="small faint">{at < last ? `${at + 1} of ${last}` : 'Summary'}</span>
         {at < last
           ? <Button look={isDone ? 'main' : undefined} disabled={!isDone} onClick={() => turn(at + 1)}>{at === last - 1 ? 'Finish' : 'Next'}</Button>
-          : <Button onClick={leave}>Close</Button>}
+          : <Button key="close" onClick={leave}>Close</Button>}
       </footer>
     </article>
   );

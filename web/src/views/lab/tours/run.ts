@@ -10,7 +10,7 @@ import { listen } from '../../../stream';
 import { sayError } from '../../../ui/toast';
 import { remember } from '../Ask';
 import type { Fate } from '../tally';
-import { startWriter, stopWriter, writer, writerKey, writerRests } from '../writer';
+import { resetWriter, startWriter, stopWriter, writer, writerKey, writerRests } from '../writer';
 import { tours } from './all';
 import { abandonJoiner, addJoiner, noteMembers, removeJoiner } from './joiner';
 import { castOf, isConsistent, isTelling, isWhole, reachedState, resultOf, troubleOf, type Hands, type Result, type Situation, type Step, type Tour } from './tour';
@@ -103,7 +103,7 @@ class Run {
 
   /** Brings the cluster to where the tour begins. */
   async begin(): Promise<boolean> {
-    stopWriter(); // Its entries would push the tour's out of sight.
+    resetWriter(); // Its entries would push the tour's out of sight, and its gaps would count as the tour's.
     const status = await labStatus();
     if (status.faults.length > 0 || !isWhole(cluster.peek())) await this.track(healAll);
     const left = await this.track(removeJoiner);
