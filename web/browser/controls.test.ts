@@ -39,13 +39,13 @@ test('an amount is cleared and typed slowly, survives a look at a node, and is i
   await page.getByRole('group', { name: 'To', exact: true }).getByRole('button', { name: 'n3' }).click();
   const amount = page.getByLabel('By (ms)');
   for (const key of ['End', 'Backspace', 'Backspace', 'Backspace']) await amount.press(key);
-  await typeSlowly(page, '50');
-  expect(await amount.inputValue()).toBe('50');
+  await typeSlowly(page, '50,5');
+  expect(await amount.inputValue()).toBe('50,5');
   await select(page, 'n2');
   await button(page, 'Close (Esc)').click();
   await doubleClick(button(page, 'Delay'));
   await page.getByText('Faults (1)').waitFor();
-  expect((await status()).faults.map((fault) => fault.amount)).toEqual([50]);
+  expect((await status()).faults.map((fault) => fault.amount)).toEqual([50.5]);
   expect(sent).toHaveLength(1);
 });
 

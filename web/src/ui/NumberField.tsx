@@ -22,6 +22,8 @@ export function NumberField({ value, onChange, ...field }: NumberFieldProps) {
   );
 }
 
+/** Accepts a decimal comma, the only separator on some phones' keypads, unless it could also separate thousands. */
 function numberOf(text: string): number | null {
-  return text.trim() !== '' && Number.isFinite(Number(text)) ? Number(text) : null;
+  const number = Number(text.replace(/,(?!\d{3}\s*$)/, '.'));
+  return text.trim() !== '' && Number.isFinite(number) ? number : null;
 }
