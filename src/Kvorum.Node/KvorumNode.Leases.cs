@@ -14,7 +14,7 @@ public sealed partial class KvorumNode
 
     public IReadOnlyList<Holder> Holders => _recovery.Machine.Holders;
 
-    public Migration? Migration => _recovery.Machine.Migration;
+    public Migration? Migration => _recovery.Machine.Migration is { IsRestore: false } copy ? copy : null;
 
     public async Task<CommandResult> ReadAsync(
         Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel)

@@ -167,7 +167,7 @@ public sealed partial class KvorumNode
         var applied = machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start;
         var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
         _auth.Inspect(state, IsIncomplete(raft));
-        _restart.OnApplied(applied.Index);
+        _restart.OnApplied(RevisionJump.IsPending(machine) ? default : applied.Index);
         if ((raft.LastEntry.Term == NodeRecovery.InitialTerm ? applied : shown) is { } target)
         {
             _restart.OnTarget(target.Index);

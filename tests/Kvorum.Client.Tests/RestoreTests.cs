@@ -35,7 +35,7 @@ public sealed class RestoreTests
         await Wait.UntilAsync("the restored setting", Wait.Usual, () => settings["colour"] == expected);
         var ended = await Assert.ThrowsAsync<KvorumCompactedException>(() => watching.AsTask().WaitAsync(Wait.Usual));
         Assert.True(ended.IsClusterReplaced);
-        Assert.Equal(how is Recovery.Restore ? 1_000_000_003 : null, ended.CompactedRevision);
+        Assert.Equal(how is Recovery.Restore, ended.CompactedRevision > 1_000_000_000);
         await Assert.ThrowsAsync<KvorumCompactedException>(() => items.MoveNextAsync().AsTask().WaitAsync(Wait.Usual));
         await Wait.UntilAsync("the loss of the lock", Wait.Usual, () => held.Lost.IsCancellationRequested);
         await Assert.ThrowsAsync<KvorumLockLostException>(() => held.PutAsync("guarded", "1"));
@@ -130,12 +130,14 @@ public sealed class RestoreTests
         await client.PutAsync("a", "2");
         Assert.False(replaced.IsCancellationRequested);
 
-        foreach (var expected in new long[] { 1_000_000_003, 2_000_000_003 })
+        var seen = 0L;
+        for (var restores = 0; restores < 2; restores++)
         {
+            replaced = client.ClusterReplaced;
             await cluster.RecoverAsync(Recovery.Restore, backup);
-            Assert.Equal(expected, await client.PutAsync("a", "3"));
-            await Wait.UntilAsync("the record of the restore", Wait.Usual, () =>
-                cluster.Nodes.All(node => !File.Exists(Path.Combine(node.DataDir, "restored-revision"))));
+            Assert.InRange(await client.PutAsync("a", "3"), seen + 1, 1L << 53);
+            seen = await client.PutAsync("a", "4");
+            await Wait.UntilAsync("the notice of the restore", Wait.Usual, () => replaced.IsCancellationRequested);
         }
     });
 

@@ -84,7 +84,7 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
         var (code, output) = await sandbox.RunAsync(
             "podman run --detach --name etcd --network none --env ETCD_DATA_DIR=/var/lib/etcd "
             + "--entrypoint /usr/local/bin/etcd kvorum && podman exec etcd kvorum put colour red --timeout 60s "
-            + "&& podman exec etcd sh -c 'test -f /var/lib/etcd/member.json && etcd --version' "
+            + "&& podman exec etcd sh -c 'test -d /var/lib/etcd/member/wal && etcd --version' "
             + "&& podman rm --force etcd");
         Assert.True(code == 0, output);
         Assert.Contains("etcd Version: 3.", output, StringComparison.Ordinal);
@@ -102,7 +102,7 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
             $"{Compose} up --detach",
             "podman wait for-etcd-application-1  # 0",
             "podman exec for-etcd-etcd-1 kvorum get colour  # red",
-            "stat --format %u /run/etcd-data/member.json  # 0",
+            "stat --format %u /run/etcd-data/member/kvorum/member.json  # 0",
             $"{Compose} down",
         ];
         await GuidePage.RunAsync(sandbox, lines, line => line);

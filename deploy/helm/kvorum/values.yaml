@@ -72,7 +72,7 @@ restore:
   at: ""
   # The archive's timeline, if the restore asks for one.
   timeline: ""
-  # The restore's `--bump-revision`. Raise it each time you restore the same backup. Empty: the command's default.
+  # The restore's `--bump-revision`. Empty: continue above every earlier revision.
   bumpRevision: ""
 
 metrics:

@@ -63,14 +63,6 @@ internal sealed class ArchiveExport(RestoreTarget target, ReplayEngine scratch) 
         }
     }
 
-    /// <summary>
-    /// Returns how much to add to the restored revision, so that the sum exceeds the archive's highest revision by at
-    /// least half of <paramref name="steps"/>. The amount is rounded up to a multiple of <paramref name="steps"/>.
-    /// Nodes that are restored one after another thus compute the same amount, even if the old cluster is still writing
-    /// to the archive.
-    /// </summary>
-    public long IncreaseIn(long steps) => steps * (((HighestRevision - Revision + (steps / 2)) / steps) + 1);
-
     /// <summary>Deletes the temporary files durably, because no later run would remove them from a node.</summary>
     public void DeleteFiles()
     {

@@ -253,7 +253,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
             : before is null ? "it is before the oldest full backup."
             : After(periods, moment) is null ? "it is after the end of the archive."
             : "it is between two timelines.";
-        return moment.Revision is > 1_500_000_000 and var number
+        return moment.Revision is > 1_500_000_000 and < 10_000_000_000_000 and var number
             ? $"{why} A number is a revision; write @{number} for a Unix time."
             : why;
     }

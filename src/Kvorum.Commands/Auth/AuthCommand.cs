@@ -59,7 +59,7 @@ internal static class AuthCommand
         client.AddTo(command);
         command.SetAction(async (parsed, cancel) =>
         {
-            var path = PathArgument.Read(dataDir.Name, parsed.GetRequiredValue(dataDir));
+            var path = MemberFolder.NodePathIn(PathArgument.Read(dataDir.Name, parsed.GetRequiredValue(dataDir)));
             if (!File.Exists(Path.Combine(path, DataPathCheck.MemberFileName)))
             {
                 throw new UsageException(

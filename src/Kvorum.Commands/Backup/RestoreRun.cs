@@ -22,12 +22,6 @@ internal sealed class RestoreRun
         "initial-cluster-token",
     ];
 
-    /// <summary>
-    /// The amount that a restore adds to the revision by default. It exceeds the number of writes that any cluster
-    /// makes between two backups, and a 64-bit revision still allows 2^33 such restores.
-    /// </summary>
-    private const long RevisionsSkipped = 1_000_000_000;
-
     private readonly Argument<string> _file = SnapshotArgument.Create();
 
     private readonly Option<bool> _mayLackHash = SnapshotArgument.SkipHashCheck();
@@ -50,22 +44,22 @@ internal sealed class RestoreRun
     private readonly Option<string> _output = OutputFormat.Option();
     private readonly SettingOptions _settings;
     private readonly string _name;
-    private readonly long _bumpDefault;
-    private readonly bool _readsArchives;
 
-    private RestoreRun(Command command, string name, long bumpDefault)
+    /// <summary>Whether this is 'snapshot restore', which reads archives and raises the revision by default.</summary>
+    private readonly bool _isRestore;
+
+    private RestoreRun(Command command, string name)
     {
         _name = name;
-        _bumpDefault = bumpDefault;
-        _bump.Description = "Add N to the revision and discard history, so clients never see a revision twice. N must "
-            + $"exceed the writes since the snapshot; 0 keeps revisions and history. [default: {Text(bumpDefault)}]";
+        _isRestore = command.Name == "restore";
+        _bump.Description = "Add exactly N to the revision and discard history; 0 keeps revisions and history. "
+            + $"[default: {(_isRestore ? "continue above every earlier revision, by the clock" : "0")}]";
         _bump.HelpName = "N";
         command.Add(_file);
         command.Add(_mayLackHash);
         command.Add(_bump);
         command.Add(_markCompacted);
-        _readsArchives = command.Name == "restore";
-        if (_readsArchives)
+        if (_isRestore)
         {
             _file.Description = $"{_file.Description?.TrimEnd('.')}; or an archive.";
             command.Add(_at);
@@ -74,26 +68,26 @@ internal sealed class RestoreRun
 
         command.Add(_output);
         _settings = new SettingOptions(
-            command, setting => Shown.Contains(setting.Name) || (_readsArchives && setting.Name == "archive-key-file"));
+            command, setting => Shown.Contains(setting.Name) || (_isRestore && setting.Name == "archive-key-file"));
         command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(stop => Task.FromResult(Run(parsed, stop))));
     }
 
     /// <summary>
     /// Creates 'snapshot restore', which by default raises the revision, so that clients never see it go back.
     /// </summary>
-    public static Command Restore() => Create("snapshot restore", RevisionsSkipped);
+    public static Command Restore() => Create("snapshot restore");
 
     /// <summary>Creates 'import', which by default keeps the snapshot's revisions and history.</summary>
-    public static Command Import() => Create("import", bumpDefault: 0);
+    public static Command Import() => Create("import");
 
     /// <param name="name">The command's full name, such as "snapshot restore".</param>
-    private static Command Create(string name, long bumpDefault)
+    private static Command Create(string name)
     {
         var command = new Command(
             name.Split(' ')[^1],
             "Create a data directory from a Kvorum or etcd snapshot. Run it for each new node, with its 'serve' "
             + "settings, before starting any.");
-        _ = new RestoreRun(command, $"kvorum {name}", bumpDefault);
+        _ = new RestoreRun(command, $"kvorum {name}");
         return command;
     }
 
@@ -109,17 +103,16 @@ internal sealed class RestoreRun
                 + "be restored into a running cluster.");
         }
 
-        var bump = parsed.GetValue(_bump) ?? _bumpDefault;
-        var isBumpDefault = bump > 0 && parsed.GetValue(_bump) is null;
+        var bump = parsed.GetValue(_bump) ?? (_isRestore ? null : 0);
         var progress = new BackupProgress();
         using var export = Export(parsed, settings, stop);
         var import = new EtcdImportOptions
         {
             MayLackHash = parsed.GetValue(_mayLackHash),
-            RevisionIncrease = bump,
-            IsCompacted = bump > 0 || parsed.GetValue(_markCompacted),
-            PassesLastRestore = isBumpDefault,
-            RevisionIncreaseMin = isBumpDefault && export is not null ? export.IncreaseIn(steps: bump) : 0,
+            RevisionIncrease = bump ?? 0,
+            IsCompacted = bump is not 0 || parsed.GetValue(_markCompacted),
+            JumpsAtStart = bump is null,
+            UsedRevision = bump is null ? export?.HighestRevision ?? 0 : 0,
             Progress = progress,
             Cancel = stop,
         };
@@ -146,29 +139,22 @@ internal sealed class RestoreRun
         return ExitCode.Done;
     }
 
-    private static string RevisionAdvice(EtcdImportResult result, long bump, ArchiveExport? export) =>
-        result.Revision < export?.HighestRevision
+    private static string RevisionAdvice(EtcdImportResult result, long? bump, ArchiveExport? export) =>
+        bump is null
+            ? "When the cluster starts, it raises the revision above all earlier ones, by its leader's clock."
+        : result.Revision < export?.HighestRevision
             ? $"Warning: revisions continue from {Text(result.Revision)}, but the archive shows them used up to "
                 + $"{Text(export.HighestRevision)}. Unless clients never saw those, or other nodes of this restore "
                 + "wrote them, restore again without --bump-revision."
-        : result.RevisionIncrease > bump
-            ? "Revisions continue above those of an earlier restore. Every node must print the same revision; "
-                + $"restore any other with --bump-revision {result.RevisionIncrease}. If nodes of this restore run "
-                + "already, restore this one again with their increase."
-        : bump == 0
-            ? $"Revisions continue from {Text(result.Revision)}. If clients may have seen later ones, restore again "
-                + "with --bump-revision."
-        : export is null
-            ? "To restore this or an older file again on another machine or volume, use a larger --bump-revision."
-            : "Revisions continue above all that the archive shows. Restore every node before you start any, or "
-                + $"give a later one --bump-revision {bump}.";
+        : $"Revisions continue from {Text(result.Revision)}. If clients may have seen later ones, use 'kvorum snapshot "
+            + "restore' without --bump-revision.";
 
     /// <returns>Null unless the source is an archive.</returns>
     private ArchiveExport? Export(ParseResult parsed, ServeSettings settings, CancellationToken stop)
     {
         var source = parsed.GetRequiredValue(_file);
         var at = parsed.GetValue(_at);
-        if (!_readsArchives || (at is null && parsed.GetValue(_timeline) is null && !ArchiveSource.IsArchive(source)))
+        if (!_isRestore || (at is null && parsed.GetValue(_timeline) is null && !ArchiveSource.IsArchive(source)))
         {
             return null;
         }

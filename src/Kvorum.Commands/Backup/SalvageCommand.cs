@@ -46,7 +46,7 @@ internal static class SalvageCommand
     public static SalvageResult Run(string file, string dataDir, string? walDir, CancellationToken stop)
     {
         var path = Path.GetFullPath(file);
-        var dataPath = Path.GetFullPath(dataDir);
+        var dataPath = MemberFolder.NodePathIn(Path.GetFullPath(dataDir));
         var folder = Path.GetDirectoryName(path) ?? path;
         try
         {

@@ -4,8 +4,8 @@ namespace Kvorum.Commands.Migrate;
 internal static class MigrationAdvice
 {
     public const string StartScripts =
-        "Kvorum creates no member/ in its data directory. A start script that tests for it takes a node for empty, "
-        + "and may restore an old backup or remove the member. Make such a script test for member.json.";
+        "A node's data directory has member/wal only once it was started as etcd, and never member/snap/db. A start "
+        + "script that misses them takes the node for empty, and may restore an old backup or remove the member.";
 
     public const string StopSource =
         "Stop etcd now, on every member, before clients connect to Kvorum. A client that still reaches etcd keeps its "

@@ -64,7 +64,7 @@ internal static partial class EffectiveSettings
     /// </summary>
     private static string? Computed(string name, ServeSettings settings, ServerOptions options) => name switch
     {
-        "data-dir" => options.DataPath,
+        "data-dir" => options.RootPath,
         "advertise-client-urls" => Urls(options.AdvertiseClientUrls),
         "initial-advertise-peer-urls" => Urls(settings.InitialAdvertisePeerUrls ?? []),
         "initial-cluster" =>

@@ -38,8 +38,8 @@ internal static class EngineCommand
         convert.SetAction(parsed =>
         {
             var result = Convert(
-                Path.GetFullPath(
-                    PathArgument.Read("--data-dir", parsed.GetRequiredValue(dataDir), DataPathCheck.HoldsNode)),
+                MemberFolder.NodePathIn(Path.GetFullPath(
+                    PathArgument.Read("--data-dir", parsed.GetRequiredValue(dataDir), DataPathCheck.HoldsNode))),
                 SettingText.OneOf<EngineKind>(parsed.GetRequiredValue(to)));
             OutputFormat.PrintDone(
                 parsed.GetRequiredValue(output),

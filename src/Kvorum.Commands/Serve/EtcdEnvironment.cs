@@ -198,7 +198,8 @@ internal static class EtcdEnvironment
     private static string PathOf(ServeSettings settings) =>
         Path.TrimEndingDirectorySeparator(Path.GetFullPath(settings.DataDir ?? settings.DefaultDataDir));
 
-    private static MemberMetadata? MetadataOf(ServeSettings settings) => MemberMetadata.Load(PathOf(settings));
+    private static MemberMetadata? MetadataOf(ServeSettings settings) =>
+        MemberMetadata.Load(MemberFolder.NodePathIn(PathOf(settings)));
 
     private static bool Opens(ServeSettings settings, MemberMetadata metadata) =>
         metadata.Name == settings.Name && (metadata.IsJoined || metadata.Token == settings.Server.InitialClusterToken);

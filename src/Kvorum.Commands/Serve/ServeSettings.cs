@@ -105,6 +105,7 @@ internal sealed record ServeSettings
         Server = Server with
         {
             AllowInsecure = Server.AllowInsecure || !isGiven("allow-insecure"),
+            IsStartedAsEtcd = true,
             KeepsSpaceAlarm = true,
             MovesLeaderForLatency = Server.MovesLeaderForLatency && isGiven("leader-latency-moves"),
         },
@@ -195,7 +196,8 @@ internal sealed record ServeSettings
     /// </param>
     public ServerOptions ToServerOptions(Action<string>? askOwner = null)
     {
-        var path = Path.GetFullPath(DataDir ?? throw new InvalidOperationException("The settings were not completed."));
+        var root = Path.GetFullPath(DataDir ?? throw new InvalidOperationException("The settings were not completed."));
+        var path = Server.IsStartedAsEtcd ? MemberFolder.NodePathAsEtcd(root) : MemberFolder.NodePathIn(root);
         var rocks = new RocksOptions
         {
             BlockCacheBytes = EngineCacheBytes,

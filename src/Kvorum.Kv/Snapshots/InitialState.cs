@@ -30,6 +30,12 @@ public sealed class InitialState : IDisposable
     public QuotaState Quotas { get; set; } = QuotaState.Empty;
 
     /// <summary>
+    /// Whether the state refuses writes until a leader has raised its revision (<see cref="Migration.IsRestore"/>). If
+    /// so, the cluster starts at <see cref="ClusterVersion.Migration"/> or later.
+    /// </summary>
+    public bool AwaitsRevision { get; init; }
+
+    /// <summary>
     /// Fetches values on demand, so that they need not be held in memory. If it is set, add every row with
     /// <see cref="PutReference"/>.
     /// </summary>
@@ -117,8 +123,9 @@ public sealed class InitialState : IDisposable
         {
             Auth = Auth ?? AuthState.Empty,
             Quotas = [.. Quotas.All],
+            Migration = AwaitsRevision ? new(Migration.BackupSource, MigrationPhase.Copying, compactedRevision) : null,
             ClusterVersion = Quotas.Count + owned.Count > 0 ? ClusterVersion.Quotas
-                : _hasLargeValue ? ClusterVersion.Migration
+                : _hasLargeValue || AwaitsRevision ? ClusterVersion.Migration
                 : Auth is null ? ClusterVersion.Initial : ClusterVersion.Authentication,
         };
     }

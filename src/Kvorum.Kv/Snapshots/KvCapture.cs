@@ -107,15 +107,21 @@ public sealed class KvCapture : IDisposable
     /// <summary>
     /// Writes rows, compacted revision, sessions, leases, alarms, users and state hash; layout in docs/formats.md.
     /// </summary>
-    public void WriteTo(ByteSink sink)
+    public void WriteTo(ByteSink sink) => WriteAt(sink, Revision);
+
+    /// <summary>Like <see cref="WriteTo"/>, but can raise the revision, which omits all history.</summary>
+    /// <param name="revision">The revision of the written state; at least <see cref="Revision"/>.</param>
+    public void WriteAt(ByteSink sink, long revision)
     {
+        ArgumentOutOfRangeException.ThrowIfLessThan(revision, Revision);
+        var compacted = revision > Revision ? revision : CompactedRevision;
         using var output = new ChunkWriter(sink);
         output.U32(SnapshotFormat.Magic);
         var version = SnapshotFormat.VersionAt(ClusterVersion);
         output.U16(version);
         output.U64(Applied.Value);
-        output.I64(Revision);
-        output.I64(CompactedRevision);
+        output.I64(revision);
+        output.I64(compacted);
         output.U64(StateHash);
         if (version >= SnapshotFormat.VersionWithClusterVersion)
         {
@@ -128,11 +134,7 @@ public sealed class KvCapture : IDisposable
             WriteQuotas(output);
         }
 
-        var rows = new RowWriter(output, CompactedRevision);
-        _view.ScanAll(ref rows);
-        output.U8(SnapshotFormat.EndTag);
-        output.U64(rows.Count);
-
+        WriteRows(output, compacted);
         var slots = _sessions.SortSlots();
         output.U32((uint)slots.Length);
         foreach (var slot in slots)
@@ -187,6 +189,22 @@ public sealed class KvCapture : IDisposable
         }
 
         output.U16(0);
+    }
+
+    private void WriteRows(ChunkWriter output, long compacted)
+    {
+        var rows = new RowWriter(output, compacted);
+        if (compacted > Revision)
+        {
+            _view.Scan(KeyRange.From(default), Revision, ref rows);
+        }
+        else
+        {
+            _view.ScanAll(ref rows);
+        }
+
+        output.U8(SnapshotFormat.EndTag);
+        output.U64(rows.Count);
     }
 
     private void WriteAuth(ChunkWriter output)

@@ -280,6 +280,9 @@ public sealed record NodeOptions
     /// <summary>Changes the memory limit and the default quota while the node runs; null to keep them.</summary>
     internal MemorySizing? Sizing { get; init; }
 
+    /// <summary>After a restore from an archive, the archive's highest revision, which the new one exceeds.</summary>
+    internal long UsedRevision { get; init; }
+
     internal long ElectionMicroseconds => TickInterval.Ticks * ElectionTicks / TimeSpan.TicksPerMicrosecond;
 
     /// <summary>The current shares. With a <see cref="Sizing"/>, they can change once the replica runs.</summary>

@@ -74,6 +74,7 @@ internal sealed class Applier
         _post = post;
         _stateHash = (machine.Applied, machine.StateHash, machine.SessionCount);
         _reads.Applied(machine.Applied, completions);
+        watches.FollowRestore(machine.Migration);
     }
 
     /// <summary>Observes every applied batch and restored snapshot; null in production.</summary>
@@ -482,7 +483,8 @@ internal sealed class Applier
     private void Report()
     {
         Auth.OnApplied(_lastApplied);
-        Restart.OnApplied(_lastApplied.Index);
+        _watches.FollowRestore(_machine.Migration);
+        Restart.OnApplied(RevisionJump.IsPending(_machine) ? default : _lastApplied.Index);
         lock (_lock)
         {
             _stateHash = (_machine.Applied, _machine.StateHash, _machine.SessionCount);

@@ -6,7 +6,8 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// Converts a stopped member's data directory into that of a new one-node cluster (<c>--force-new-cluster</c>). The
-/// entire log is applied, because any entry may have been committed without this node's knowledge.
+/// entire log is applied, because any entry may have been committed without this node's knowledge. The revision
+/// is raised and the history discarded, because the lost members may have gone further.
 /// </summary>
 /// <remarks>
 /// The state is first written to a staging directory. Only then are the old files deleted, and the identity file is
@@ -26,6 +27,9 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
 
     /// <summary>The old cluster's members. They are set before <see cref="Begin"/> calls its commit callback.</summary>
     internal IReadOnlyList<MemberAddress> Members { get; private set; } = [];
+
+    /// <summary>The time from which the new cluster's first revision is derived.</summary>
+    internal DateTimeOffset Now { get; init; }
 
     /// <summary>
     /// Returns the ids of the cluster and node that own the directory's log. Until a conversion has finished, these are
@@ -178,7 +182,12 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         using (var state = machine.Capture())
         {
             state.DropSecrets();
-            staged.Write(state);
+
+            // A migration must keep its source's revisions, and has handed out none. An unfinished restore raises the
+            // revision itself.
+            staged.WriteAt(
+                state,
+                state.Migration is { RefusesWrites: true } ? state.Revision : RevisionJump.Target(state.Revision, Now));
         }
 
         // Read the new snapshot back. Creating a SnapshotStore verifies the checksums of the files in it.

@@ -56,13 +56,16 @@ public sealed class InitialDirectory : IDisposable
     /// node that starts with an empty directory, each of them votes only after it has contacted all the others.
     /// </summary>
     /// <exception cref="IOException">The snapshot could not be made durable. Remove the directory.</exception>
-    public void Write(KvCapture state)
+    public void Write(KvCapture state) => WriteAt(state, state.Revision);
+
+    /// <param name="revision">The first revision. If it is above the state's, the history is omitted.</param>
+    internal void WriteAt(KvCapture state, long revision)
     {
         _directory.RequireVersion(state.ClusterVersion);
         var snapshots = new SnapshotStore(_disk, _directory.SnapshotPath, NodeRecovery.Group);
         using var writer = snapshots.Create(
             new EntryId(NodeRecovery.InitialTerm, state.Applied), NodeRecovery.InitialOf(_options));
-        state.WriteTo(writer.Write);
+        state.WriteAt(writer.Write, revision);
         writer.Publish();
     }
 

@@ -68,6 +68,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         && held > Memory.At(machine.ClusterVersion).StateBytes
         && held > MemoryArbiter.WithWaste(engine.DataBytes);
 
+    /// <inheritdoc cref="RevisionJump.IsPending"/>
+    public bool AwaitsRestore => RevisionJump.IsPending(machine);
+
     /// <summary>
     /// Whether the store is over its quota only because of history that cannot be compacted yet. Compaction never
     /// removes the tombstones of the latest revision. One more write must therefore be admitted, to create a newer

@@ -38,6 +38,11 @@ internal sealed class Admission(
             return Task.FromException<CommandResult>(new DiskFullException());
         }
 
+        if (gate.AwaitsRestore)
+        {
+            return ProposeOnceRestoredAsync(command, timeline, timeout, cancel);
+        }
+
         var bytes = _window.CostOf(command, gate.WorkOf(command), Volatile.Read(ref metrics.ProposalsPending));
         return bytes > 0
             ? AdmitInWindowAsync(command, bytes, timeline, timeout, cancel)
@@ -57,6 +62,24 @@ internal sealed class Admission(
     /// other writes. The name cannot collide with a user name, which never contains a line break.
     /// </summary>
     private static string RenewalQueueOf(string user) => user + '\n';
+
+    /// <summary>Waits through a linearizable read, which the replica holds until the revision has jumped.</summary>
+    private async Task<CommandResult> ProposeOnceRestoredAsync(
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        var start = time.GetTimestamp();
+        try
+        {
+            await catchUp(timeout, cancel).ConfigureAwait(false);
+        }
+        catch (ReadTimeoutException)
+        {
+            throw new NoLeaderException();
+        }
+
+        return await ProposeAsync(command, timeline, timeout - time.GetElapsedTime(start), cancel)
+            .ConfigureAwait(false);
+    }
 
     private async Task<CommandResult> AdmitInWindowAsync(
         Command command, long bytes, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)

@@ -46,6 +46,7 @@ internal sealed class Replica
     private readonly StateMaintenance _maintenance;
     private readonly DiskRelief _relief;
     private readonly FullMajority _fullMajority;
+    private readonly RestoreCompletion _restore;
     private readonly SessionExpiryTracker _sessions;
     private readonly RoundTrips? _roundTrips;
     private readonly List<LeaseExpire> _expiredLeases = [];
@@ -103,6 +104,7 @@ internal sealed class Replica
         _maintenance = new StateMaintenance(options, log, state, requests, diagnostics);
         _relief = new DiskRelief(options, raft, log, state, input => Step(input), RequestSnapshot);
         _fullMajority = new FullMajority(options, raft, log.Space, peers.Fitness);
+        _restore = new RestoreCompletion(options, state.Machine, requests.Proposals, time);
     }
 
     /// <summary>The node's logical time: the ticks since startup. Thread-safe.</summary>
@@ -304,6 +306,7 @@ internal sealed class Replica
 
         TimeLeases();
         _maintenance.OnTick(_now, _raft);
+        _restore.OnTick(_now, _raft);
         if (_diagnostics.Status.WarmUp.Tick(_now, _raft.Leader is not null)
             || (_roundTrips is not null && _raft.Role is Role.Leader && _roundTrips.IsProbeDue(_now))
             || (_state.Applier.Restart.NeedsReadIndex && _raft.Leader is not null
@@ -425,7 +428,7 @@ internal sealed class Replica
     /// <summary>Asks Raft for one read index that serves all queued linearizable reads (thesis §6.4).</summary>
     private void SubmitReads()
     {
-        while (_requests.Reads.Next(_raft.Leader is not null) is { } barrier)
+        while (_requests.Reads.Next(_raft.Leader is not null && !RevisionJump.IsPending(_state.Machine)) is { } barrier)
         {
             Step(barrier);
         }

@@ -53,7 +53,7 @@ internal sealed class WatchHub
 
     /// <summary>
     /// The watchers that have read all past events from the store, and are waiting for the applier to start buffering
-    /// new events.
+    /// new events. During a restore, the watchers that wait for its end.
     /// </summary>
     private readonly List<Watcher> _waiting = [];
 
@@ -68,6 +68,7 @@ internal sealed class WatchHub
     private long _queueSlots;
     private int _watchers;
     private bool _isBuffering;
+    private Migration? _restore;
 
     public WatchHub(
         IEngine engine, ReadableEngine readable, int recentEventsMax = WatchLimits.RecentEventsMax,
@@ -210,6 +211,24 @@ internal sealed class WatchHub
     }
 
     /// <summary>
+    /// Holds back all watchers while a restore has yet to raise the revision. Otherwise a watch from a revision of the
+    /// former cluster would wait for it, and continue on rolled-back data. Runs on the applier's thread.
+    /// </summary>
+    public void FollowRestore(Migration? migration)
+    {
+        if (migration is { IsRestore: true } && !ReferenceEquals(migration, _restore))
+        {
+            lock (_lock)
+            {
+                _restore = migration;
+                Watcher[] held = [.. _waiting];
+                _waiting.Clear();
+                Array.ForEach(held, static watcher => watcher.Notify());
+            }
+        }
+    }
+
+    /// <summary>
     /// Routes the published events to the matching watchers. It normally runs on the watch worker's thread.
     /// </summary>
     public void Turn()
@@ -334,7 +353,7 @@ internal sealed class WatchHub
         lock (_lock)
         {
             watcher.BeginTake();
-            if (watcher.IsClosed)
+            if (watcher.IsClosed || AwaitsRestore(watcher))
             {
                 return default;
             }
@@ -359,6 +378,25 @@ internal sealed class WatchHub
         }
 
         return ReadHistory(watcher, events);
+    }
+
+    /// <summary>Parks a watcher during a restore. One without a start revision then begins after the jump.</summary>
+    private bool AwaitsRestore(Watcher watcher)
+    {
+        if (_restore is { RefusesWrites: true })
+        {
+            _waiting.Remove(watcher);
+            _waiting.Add(watcher);
+            return true;
+        }
+
+        if (_restore is { Revision: var first } && watcher is { HasTaken: false, Options.StartRevision: <= 0 })
+        {
+            watcher.Next = Math.Max(watcher.Next, first + 1);
+            watcher.Taken = Math.Max(watcher.Taken, first);
+        }
+
+        return false;
     }
 
     private bool HasSyncedWatcher(ReadOnlySpan<byte> key)

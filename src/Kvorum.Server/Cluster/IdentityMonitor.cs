@@ -59,9 +59,10 @@ internal sealed class IdentityMonitor(
         + "would make this node a second cluster. To rejoin the running one, "
         + (isForced
             ? "start this node without --force-new-cluster. "
-            : $"move {UserInputText.Quote(options.DataPath)} away, and start this node with the cluster's "
+            : $"move {UserInputText.Quote(options.RootPath)} away, and start this node with the cluster's "
                 + "--initial-cluster and --initial-cluster-state existing. ")
-        + $"To replace it, stop all its members and delete {SplitRecord.FileName} in this node's data directory."
+        + $"To replace it, stop all its members and delete {SplitRecord.FileName} in "
+        + $"{UserInputText.Quote(options.DataPath)}."
         + (ReplacementClaim.IsWithheld(metadata, options, metadata.Members.Count), options.IsEmbedded) switch
         {
             (true, false) => " Then start this node with --ignore-running-cluster, because its --initial-cluster "

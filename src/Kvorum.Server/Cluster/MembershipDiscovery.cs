@@ -18,7 +18,7 @@ internal sealed class MembershipDiscovery(ServerOptions options, ServerTls tls, 
         if (peers.Length == 0)
         {
             throw new IOException(
-                $"--initial-cluster-state existing: '{options.DataPath}' holds no node data, and --initial-cluster "
+                $"--initial-cluster-state existing: '{options.RootPath}' holds no node data, and --initial-cluster "
                 + "lists no other member. If the data was lost, restore it; to join a cluster, use --join URL.");
         }
 

@@ -138,7 +138,7 @@ internal sealed class MembershipMonitor(
         $"node {options.Name} {RemovedText} {node.Status.ClusterId:x16} ({source}). "
         + (options.JoinsAutomatically
             ? "With --auto-join, its next start deletes its data and joins as a new member."
-            : $"To add it again as a new member, move {options.DataPath} away and start it with --join URL.");
+            : $"To add it again as a new member, move {options.RootPath} away and start it with --join URL.");
 
     /// <summary>Publishes this node's name and URLs if the membership lists different ones.</summary>
     private async Task PublishAddressesAsync(CancellationToken stop)

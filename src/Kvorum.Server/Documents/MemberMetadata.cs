@@ -27,8 +27,7 @@ internal sealed record MemberMetadata(
 
     /// <summary>
     /// The SHA-256, in hexadecimal, of the snapshot from which the cluster was restored. If the restore discarded the
-    /// history, the hash is followed by '+' and the amount by which the revision was raised. Null if the cluster began
-    /// empty.
+    /// history, the hash is followed by '+' and how the revision was raised. Null if the cluster began empty.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Snapshot { get; init; }
@@ -59,6 +58,10 @@ internal sealed record MemberMetadata(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     [JsonPropertyOrder(2)]
     public IReadOnlyList<ServerMember>? FormerMembers { get; init; }
+
+    /// <inheritdoc cref="NodeOptions.UsedRevision"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long UsedRevision { get; init; }
 
     /// <summary>Whether this node joined an existing cluster, instead of being one of its initial members.</summary>
     public bool IsJoined => Token is null;

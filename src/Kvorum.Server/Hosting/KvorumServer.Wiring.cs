@@ -220,7 +220,6 @@ public sealed partial class KvorumServer
         jobs.Start(Job.AuthMonitor, stop => gate.Monitor.RunAsync(jobs, stop));
         jobs.Start(Job.PeerUrlUpdate, urlUpdate.RunAsync);
         jobs.Start(Job.AuditFlush, gate.Audit is { } audit ? audit.RunAsync : null);
-        jobs.Start(Job.RestoreRecord, stop => RestoreRecord.MoveBesideAsync(_context, _logger, stop));
         jobs.Start(Job.ScheduledBackup, backups is null ? null : backups.RunAsync);
         jobs.Start(Job.Mirror, mirror is null ? null : mirror.RunAsync);
         jobs.Start(Job.Archive, archiver is null ? null : archiver.RunAsync);

@@ -32,7 +32,6 @@ internal enum Job
     PeerUrlUpdate,
     RemovalWatch,
     ReplicaComparison,
-    RestoreRecord,
     ScheduledBackup,
     SelfCheck,
     SpaceReturn,

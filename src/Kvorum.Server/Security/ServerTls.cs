@@ -11,10 +11,10 @@ internal sealed class ServerTls : IDisposable
     public ServerTls(ServerOptions options, ILogger logger, TimeProvider time)
     {
         var clients = SelfSignedCertificate.Provide(
-            options.ClientTls, options.DataPath, "client",
+            options.ClientTls, options.RootPath, "client",
             [.. options.ListenClientUrls, .. options.AdvertiseClientUrls, .. options.ClientPort.HttpUrls], time);
         var peers = SelfSignedCertificate.Provide(
-            options.PeerTls, options.DataPath, "peer", options.ListenPeerUrls, time);
+            options.PeerTls, options.RootPath, "peer", options.ListenPeerUrls, time);
         Clients = new LiveCredentials(clients, TlsFlags.Clients, logger, time);
         try
         {

@@ -80,7 +80,7 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
         }
         else
         {
-            var relative = Path.GetRelativePath(options.DataPath, location);
+            var relative = Path.GetRelativePath(options.RootPath, location);
             OptionCheck.Require(
                 Path.IsPathRooted(relative) || relative.Split(Path.DirectorySeparatorChar)[0] == "..", "archive",
                 "a directory outside of --data-dir, which a recovery replaces", location);

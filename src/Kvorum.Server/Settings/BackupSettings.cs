@@ -22,7 +22,7 @@ internal sealed partial record BackupSettings(string Directory, TimeSpan Interva
         var path = ResolvePath(options.BackupPath);
         var interval = options.BackupInterval ?? TimeSpan.FromHours(1);
         var kept = options.BackupsKept ?? 24;
-        var relative = Path.GetRelativePath(options.DataPath, path);
+        var relative = Path.GetRelativePath(options.RootPath, path);
         OptionCheck.Require(
             Path.IsPathRooted(relative) || relative.Split(Path.DirectorySeparatorChar)[0] == "..", "backup-dir",
             "a directory outside of --data-dir, which a recovery replaces", path);

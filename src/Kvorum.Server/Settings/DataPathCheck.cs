@@ -17,11 +17,16 @@ internal static class DataPathCheck
     /// </summary>
     public static bool IsConverted(string path) => File.Exists(Path.Combine(path, EtcdRestoreFileName));
 
-    public static bool HoldsNode(string path) =>
+    /// <summary>Whether a data directory holds a node, in either layout (<see cref="MemberFolder"/>).</summary>
+    public static bool HoldsNode(string path) => HoldsNodeFiles(MemberFolder.NodePathIn(path));
+
+    /// <summary>Whether a node's files are directly in a folder.</summary>
+    public static bool HoldsNodeFiles(string path) =>
         File.Exists(Path.Combine(path, MemberFileName)) || File.Exists(Path.Combine(path, "identity"));
 
     /// <summary>
-    /// Returns the full path of the intended data directory. A path that already holds a node is used exactly as typed.
+    /// Returns the full path of the node's files in the intended data directory. A path that already holds a node is
+    /// used exactly as typed.
     /// </summary>
     /// <exception cref="ArgumentException">
     /// The path looks mistyped, or is a link to something other than a directory.
@@ -34,7 +39,7 @@ internal static class DataPathCheck
             ? throw new ArgumentException(
                 $"--data-dir: {UserInputText.Quote(path)} is a symbolic link to {UserInputText.Quote(target)}, which "
                 + "is not a directory. Is the volume mounted?")
-            : path;
+            : MemberFolder.NodePathIn(path);
     }
 
     /// <summary>
@@ -42,14 +47,14 @@ internal static class DataPathCheck
     /// </summary>
     public static string? EtcdDatabaseIn(string path)
     {
-        if (IsConverted(path) && HoldsNode(path))
+        if ((IsConverted(path) && HoldsNode(path)) || MemberFolder.NodePathIn(path) != path)
         {
             return null;
         }
 
         // Treat a subdirectory named "member" as etcd's without checking for etcd's files, because they may be readable
         // only by the account that runs etcd.
-        var member = Path.Combine(path, "member");
+        var member = Path.Combine(path, MemberFolder.Name);
         if (Directory.Exists(member) && !HoldsNode(member))
         {
             return Path.Combine(member, "snap", "db");
@@ -81,14 +86,15 @@ internal static class DataPathCheck
             logger.DataDirectoryHoldsEtcd(shown);
         }
 
-        // Check whether the operator meant a subdirectory: one with this node's name, or "n1", which 'kvorum up' uses
-        // for its first node.
-        string[] below = [Path.Combine(path, options.Name), Path.Combine(path, "n1")];
-        if (!holdsNode && below.FirstOrDefault(HoldsNode) is { } meant)
+        // Check whether the operator meant a subdirectory: one with this node's name, "n1", which 'kvorum up' uses for
+        // its first node, or a copy of the files behind the link member.
+        var root = MemberFolder.RootOf(path);
+        string[] below = [options.Name, "n1", MemberFolder.Name];
+        if (!holdsNode && below.Select(name => Path.Combine(root, name)).FirstOrDefault(HoldsNode) is { } meant)
         {
             throw new IOException(
-                $"{shown} holds no node, but {UserInputText.Quote(meant)} does; nothing was changed. Set --data-dir to "
-                + "a node's directory, or to a new one.");
+                $"{UserInputText.Quote(root)} holds no node, but {UserInputText.Quote(meant)} does; nothing was "
+                + "changed. Set --data-dir to a node's directory, or to a new one.");
         }
 
         logger.DataDirectory(shown, holdsNode ? "existing" : "new");

@@ -113,6 +113,12 @@ public sealed record ServerOptions
     /// <inheritdoc cref="NodeOptions.HistoryBytesMax"/>
     public long HistoryBytesMax { get; init; }
 
+    /// <summary>Whether the program replaces etcd, so that start scripts look for <see cref="MemberFolder"/>.</summary>
+    internal bool IsStartedAsEtcd { get; init; }
+
+    /// <summary>The data directory as the operator knows it. <see cref="DataPath"/> may be a folder in it.</summary>
+    internal string RootPath => MemberFolder.RootOf(DataPath);
+
     /// <summary>How many nodes use this machine's memory, including this one.</summary>
     internal int LocalNodes { get; init; } = 1;
 

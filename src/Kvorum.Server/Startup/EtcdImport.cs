@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Kvorum.Node;
 using Kvorum.Server.Etcd.Snapshots;
 
@@ -16,9 +17,6 @@ public sealed record EtcdImportResult(
 
     /// <summary>Whether clients of a cluster that starts from the snapshot must authenticate.</summary>
     public bool IsAuthEnabled { get; init; }
-
-    /// <summary>The amount that the import added to the snapshot's revision.</summary>
-    internal long RevisionIncrease { get; init; }
 }
 
 /// <summary>
@@ -46,16 +44,12 @@ public sealed record EtcdImportOptions
     public bool IsCompacted { get; init; }
 
     /// <summary>
-    /// If true, and the previous restore (<see cref="RestoreRecord"/>) reached a higher revision than the snapshot,
-    /// <c>RevisionIncrease</c> is added to that revision instead of to the snapshot's.
+    /// Whether the cluster's first leader raises the revision and discards the history (<see cref="RevisionJump"/>).
     /// </summary>
-    internal bool PassesLastRestore { get; init; }
+    internal bool JumpsAtStart { get; init; }
 
-    /// <summary>
-    /// The minimum amount to add to the snapshot's revision. It is used to make the new revision higher than every
-    /// revision in a backup archive.
-    /// </summary>
-    internal long RevisionIncreaseMin { get; init; }
+    /// <summary>With <see cref="JumpsAtStart"/>, a revision that the new one must exceed, or 0.</summary>
+    internal long UsedRevision { get; init; }
 
     /// <summary>Called frequently, on the caller's thread, while the snapshot is read.</summary>
     public IProgress<EtcdSnapshotProgress>? Progress { get; init; }
@@ -79,8 +73,14 @@ public sealed record EtcdImportOptions
     /// Identifies the cluster's initial state. It is part of the cluster id, so nodes with different states cannot
     /// connect.
     /// </summary>
-    internal string NameOf(string hash) =>
-        $"{hash}{(IsCompacted ? $"+{RevisionIncrease}" : "")}";
+    /// <remarks>
+    /// Two restores of one backup differ where that needs no agreement between nodes: for a cluster of one, and for an
+    /// archive that shows the first restore. Rounding lets nodes agree while the old cluster still writes to it.
+    /// </remarks>
+    internal string NameOf(string hash, int memberCount) =>
+        !JumpsAtStart ? $"{hash}{(IsCompacted ? $"+{RevisionIncrease}" : "")}"
+        : memberCount == 1 ? $"{hash}+clock-{RandomNumberGenerator.GetHexString(16, lowercase: true)}"
+        : $"{hash}+clock-{UsedRevision / RevisionJump.Margin}";
 }
 
 /// <summary>Creates the data directories of a new cluster from an etcd snapshot.</summary>
@@ -116,18 +116,8 @@ public static class EtcdImport
         using var own = held is null ? target : null;
         using var content = new SnapshotContent(
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
-        if (import.PassesLastRestore && RestoreRecord.ReadBeside(options) is > 0 and var last)
-        {
-            // If the previous restore reached a higher revision than the snapshot, add the difference to the increase.
-            // Skip this if RevisionIncreaseMin, which comes from the archive, already accounts for that restore. A new
-            // machine, which has no record of the restore, then computes the same revision as this one.
-            var gap = Math.Max(0, last - content.FindRevision());
-            var isKnown = import.RevisionIncreaseMin >= gap + (import.RevisionIncrease / 2);
-            import = import with { RevisionIncrease = import.RevisionIncrease + (isKnown ? 0 : gap) };
-        }
-
-        import = import with { RevisionIncrease = Math.Max(import.RevisionIncrease, import.RevisionIncreaseMin) };
-        return Fill(target, options, content, MemberMetadata.Initial(options, import.NameOf(content.Hash)), import);
+        var metadata = MemberMetadata.Initial(options, import.NameOf(content.Hash, options.InitialCluster.Count));
+        return Fill(target, options, content, metadata with { UsedRevision = import.UsedRevision }, import);
     }
 
     internal static EtcdImportResult Fill(
@@ -135,22 +125,16 @@ public static class EtcdImport
         EtcdImportOptions import)
     {
         using var directory = InitialDirectory.Open(NodeSettings.Of(options, metadata));
-        using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted);
+        using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted, import.JumpsAtStart);
         var auth = loaded.State.Auth;
         var result = new EtcdImportResult(
             loaded.State.Revision, loaded.KeyCount, loaded.State.Leases.Count, loaded.DetachedKeys, auth.Users.Count())
         {
             RoleCount = auth.Roles.Count(),
             IsAuthEnabled = auth.IsEnabled,
-            RevisionIncrease = import.RevisionIncrease,
         };
         directory.Write(loaded.State);
         content.ReportEnd();
-        if (import.RevisionIncrease > 0)
-        {
-            RestoreRecord.SaveInside(options.DataPath, result.Revision);
-        }
-
         import.Cancel.ThrowIfCancellationRequested();
         var former = content.Members.Select(
             member => ServerMember.Of(member.Name, member.Id, member.PeerUrls is [var url, ..] ? url : null));

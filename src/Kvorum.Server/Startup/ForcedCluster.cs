@@ -46,7 +46,8 @@ internal static class ForcedCluster
     /// </returns>
     /// <exception cref="IOException">The directory has lost data.</exception>
     public static async Task<MemberMetadata?> ConvertAsync(
-        ServerOptions options, DirectoryState state, StartLock held, Func<MemberMetadata, Task> check, ILogger logger)
+        ServerOptions options, DirectoryState state, StartLock held, Func<MemberMetadata, Task> check, ILogger logger,
+        TimeProvider time)
     {
         var path = options.DataPath;
         var isInterrupted = state.IsForceInterrupted;
@@ -55,9 +56,16 @@ internal static class ForcedCluster
         var former = metadata with { ClusterId = identity.ClusterId, Node = identity.Node };
         var alone = options with { InitialCluster = [new(options.Name, MemberUrl.OwnPeerUrl(options))] };
         var origin = MemberMetadata.ForcedPrefix + RandomNumberGenerator.GetHexString(32, lowercase: true);
-        var next = isInterrupted ? metadata : MemberMetadata.Initial(alone, origin) with { Format = metadata.Format };
+        var next = isInterrupted ? metadata : MemberMetadata.Initial(alone, origin) with
+        {
+            Format = metadata.Format,
+            UsedRevision = metadata.UsedRevision,
+        };
         var conversion = new ClusterConversion(
-            NodeSettings.Of(options, former) with { TakeOverLock = held.Lend }, NodeSettings.Of(options, next));
+            NodeSettings.Of(options, former) with { TakeOverLock = held.Lend }, NodeSettings.Of(options, next))
+        {
+            Now = time.GetUtcNow(),
+        };
         if (isInterrupted)
         {
             conversion.Resume(logger);

@@ -48,18 +48,12 @@ internal static partial class Log
         + "when they return, {Step}.")]
     public static partial void RestoredAlone(this ILogger logger, string step);
 
-    [LoggerMessage(2166, LogLevel.Warning,
-        "Cannot record the restore in {Path}: {Problem} To restore the same or an older backup here, pass a "
-        + "--bump-revision above the cluster's revision, or revisions and fencing tokens will repeat.")]
-    public static partial void RestoreNotRecorded(this ILogger logger, string path, string problem);
-
     [LoggerMessage(2155, LogLevel.Information, "--{Option}: serving {Urls}.")]
     public static partial void ServingAlso(this ILogger logger, string option, string urls);
 
     [LoggerMessage(2170, LogLevel.Information,
         "Converted etcd's restore: revision {Revision}, {Keys} keys, {Members} members, authentication "
-        + "{Authentication}. Its files in member/ are unchanged. Before you delete them, correct any start script "
-        + "that tests for them.")]
+        + "{Authentication}. Its files in member/ are unchanged.")]
     public static partial void RestoreConverted(
         this ILogger logger, long revision, long keys, int members, string authentication);
 
@@ -69,6 +63,11 @@ internal static partial class Log
 
     [LoggerMessage(2172, LogLevel.Warning,
         "{Path} holds only the restore that this node began with, so a copy of it or of its snap/db is no backup. "
-        + "Delete it, and back up with 'kvorum snapshot save'.")]
+        + "Delete snap/db, unless a start script tests for that file, and back up with 'kvorum snapshot save'.")]
     public static partial void EtcdDatabaseIsOutdated(this ILogger logger, string path);
+
+    [LoggerMessage(2173, LogLevel.Warning,
+        "Cannot create member/wal in the data directory: {Problem} A start script that tests for it takes this node "
+        + "for empty.")]
+    public static partial void MemberFolderNotCreated(this ILogger logger, string problem);
 }

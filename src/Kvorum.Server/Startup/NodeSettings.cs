@@ -22,6 +22,7 @@ internal static class NodeSettings
                     [])),
             ],
             IsJoining = metadata.IsJoined,
+            UsedRevision = metadata.UsedRevision,
             DataPath = options.DataPath,
             TickInterval = tick,
             HeartbeatTicks = (int)(options.HeartbeatInterval / tick),

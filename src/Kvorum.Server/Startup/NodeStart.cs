@@ -30,6 +30,7 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
             obsolete.Delete();
         }
 
+        MemberFolder.Check(options.DataPath);
         options = new EtcdRestore(options, logger).Apply(cancel);
         RestoreTarget.RefuseIncomplete(options.DataPath);
         DataPathCheck.BeforeStart(options, logger);
@@ -71,8 +72,8 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
         {
             WalLock = WalDirectory.Claim(options);
             var forced = await ForcedCluster.ConvertAsync(
-                options, state, held, next => _identity.RequireNoPredecessorAsync(next, isForced: true, cancel), logger)
-                .ConfigureAwait(false);
+                options, state, held, next => _identity.RequireNoPredecessorAsync(next, isForced: true, cancel), logger,
+                time).ConfigureAwait(false);
             if (forced is not null)
             {
                 // The conversion to a forced new cluster has replaced member.json and the identity file, so forget the
@@ -114,6 +115,18 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
     public static void Complete(ServerOptions options, MemberMetadata metadata, int memberCount, ILogger logger)
     {
         ForcedCluster.RecordFlag(options);
+        if (options.IsStartedAsEtcd)
+        {
+            try
+            {
+                MemberFolder.Publish(options.DataPath);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                logger.MemberFolderNotCreated(e.Message);
+            }
+        }
+
         if (ReplacementClaim.IsWithheld(metadata, options, memberCount))
         {
             logger.RestoredAlone(
@@ -195,7 +208,7 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
             + $"that of node {metadata.Name} of cluster {metadata.ClusterId:x16} with the token '{metadata.Token}'. "
             + "Use another --data-dir for another cluster.",
         StartCase.RefuseForceWithoutData =>
-            $"--force-new-cluster: expected a node's data in {UserInputText.Quote(options.DataPath)}, found none. Is "
+            $"--force-new-cluster: expected a node's data in {UserInputText.Quote(options.RootPath)}, found none. Is "
             + "the volume mounted?",
         StartCase.RefuseReplaced =>
             $"{Path.Combine(options.DataPath, IdentityMonitor.ReplacedFileName)}: {state.Replaced}",

@@ -20,11 +20,7 @@ internal sealed class RestoreTarget : IDisposable
     /// <summary>A node's subdirectories. Each may already exist as a mount point or a symbolic link.</summary>
     public static readonly string[] Subdirectories = ["wal", "snap", "engine"];
 
-    private static readonly string[] OwnFiles =
-    [
-        "lock", "identity", "identity.tmp", MemberMetadata.FileName + ".tmp", RestoreRecord.FileName,
-        RestoreRecord.FileName + ".tmp",
-    ];
+    private static readonly string[] OwnFiles = ["lock", "identity", "identity.tmp", MemberMetadata.FileName + ".tmp"];
 
     private readonly string _path;
     private readonly string _source;

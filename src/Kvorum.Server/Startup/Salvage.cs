@@ -60,7 +60,8 @@ internal sealed class Salvage : IDisposable
     }
 
     /// <summary>Whether a path is inside the node's data or log directory.</summary>
-    public bool Holds(string path) => RealPath.IsWithin(path, _dataPath) || RealPath.IsWithin(path, _logPath);
+    public bool Holds(string path) =>
+        RealPath.IsWithin(path, MemberFolder.RootOf(_dataPath)) || RealPath.IsWithin(path, _logPath);
 
     /// <inheritdoc cref="DamagedDirectory.Rebuild" path="/param"/>
     /// <exception cref="InvalidDataException">No write can be salvaged.</exception>
@@ -101,7 +102,7 @@ internal sealed class Salvage : IDisposable
                 + "has data, use that instead. This file may also hold writes that were never committed.";
         }
 
-        if (state.Capture.State.Migration is { RefusesWrites: true })
+        if (state.Capture.State.Migration is { IsRestore: false, RefusesWrites: true })
         {
             yield return "A migration had copied only a part of the keys.";
         }

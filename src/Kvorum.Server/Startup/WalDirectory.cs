@@ -173,7 +173,7 @@ internal static class WalDirectory
 
     private static IOException Missing(ServerOptions options) => Refusal(
         $"{UserInputText.Quote(options.WalPath ?? "")} does not hold this node's log. Is the volume mounted? If the "
-        + $"log is lost, move {UserInputText.Quote(options.DataPath)} away and use "
+        + $"log is lost, move {UserInputText.Quote(options.RootPath)} away and use "
         + "--join URL in place of --initial-cluster, so that the node recovers "
         + "from its peers. Without peers, try 'kvorum snapshot salvage' before restoring a backup.");
 

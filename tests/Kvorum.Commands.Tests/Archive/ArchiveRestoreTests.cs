@@ -9,8 +9,6 @@ namespace Kvorum.Commands.Tests.Archive;
 
 public sealed class ArchiveRestoreTests : IAsyncDisposable
 {
-    private const long Step = 1_000_000_000;
-
     private readonly ArchivedNode _node = new();
 
     public ValueTask DisposeAsync() => _node.DisposeAsync();
@@ -93,9 +91,12 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
         await _node.StopAsync();
         var first = _node.Survey()[0].Timeline.Name;
 
-        Assert.Equal(Step + 3, await RestoreAsync("first"));
+        var used = await RestoreAsync("first") + 1;
+        Assert.InRange(used, 5, 1L << 53);
         Assert.Equal("first", _node.Restore(new PointInTime()));
-        Assert.Equal((2 * Step) + 2, await RestoreAsync("second", "--at=2", $"--timeline={first}"));
+        Assert.InRange(await RestoreAsync("second", "--at=2", $"--timeline={first}"), used + 1, 1L << 53);
+        Assert.Equal(used, MemberMetadata.Load(_node.Folder.At("second/n1"))?.UsedRevision);
+        Assert.Equal("first", _node.Restore(new PointInTime(used)));
     }
 
     [Fact]

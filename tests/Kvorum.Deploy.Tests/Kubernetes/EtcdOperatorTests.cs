@@ -32,7 +32,7 @@ public sealed class EtcdOperatorTests : IDisposable
         await SucceedsAsync(0, "member", "remove", id);
         await SucceedsAsync(0, "endpoint", "health");
 
-        Assert.True(File.Exists(_directory.At("volume-0/member.json")));
+        Assert.True(File.Exists(_directory.At("volume-0/member/kvorum/member.json")));
         Assert.False(Directory.Exists(_directory.At("image-0")));
     }
 

@@ -46,7 +46,9 @@ public sealed class SnapshotCommandTests(CommandFixture kvorum) : IDisposable
         await kvorum.RunAsync(["snapshot", "save", FilePath]);
         var seen = (await kvorum.JsonAsync(["put", "bumped", "later"])).GetProperty("revision").GetInt64();
         var restored = await RestoreAsync("higher", []);
-        Assert.True(restored.Revision > seen);
+        var next = CommandFixture.Parse(await restored.RunAsync("put", "next", "x", "--output", "json"));
+        var first = next.GetProperty("revision").GetInt64() - 1;
+        Assert.InRange(first, seen + 1, 1L << 53);
         var item = CommandFixture.Parse(await restored.RunAsync("get", "bumped", "--output", "json"));
         Assert.Equal("yes", item.GetProperty("value").GetString());
 
@@ -54,7 +56,7 @@ public sealed class SnapshotCommandTests(CommandFixture kvorum) : IDisposable
         using var watch = await KvorumProcess.RunAsync(
             ["watch", "bumped", "--from", $"{seen + 1}", "--endpoints", restored.Endpoint]);
         Assert.Equal(1, watch.ExitCode);
-        Assert.Contains($"the oldest is {restored.Revision}", watch.Errors, StringComparison.Ordinal);
+        Assert.Contains($"the oldest is {first}", watch.Errors, StringComparison.Ordinal);
         restored.Node.Dispose();
     }
 

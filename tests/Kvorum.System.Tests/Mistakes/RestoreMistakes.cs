@@ -131,8 +131,7 @@ internal static class RestoreMistakes
             await s.SaveAndStopAsync();
             await s.RestoreAsync(s.All);
             await s.Deployment.SettledAsync();
-            await Wait.UntilAsync("each node's record of the restore", Wait.Usual, () =>
-                s.All.All(member => File.Exists(s.At($"restored-revision.{member.Name}"))));
+            await s.Workload.ProgressAsync();
             await s.All.StopAsync();
             s.Workload.AllowLossSince(s.Backup.Position);
             await s.RestoreAsync(s.All);

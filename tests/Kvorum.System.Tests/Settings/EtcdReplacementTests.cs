@@ -43,7 +43,8 @@ public sealed class EtcdReplacementTests : IDisposable
         Assert.Equal(0, await node.WaitForExitAsync(Wait.Usual));
         Assert.Equal(
             (node.Output + "\n", ""), (await File.ReadAllTextAsync(_directory.At("log"), Cancel), node.Errors));
-        Assert.Contains("host.example", await File.ReadAllTextAsync(_directory.At("default/member.json"), Cancel));
+        var metadata = _directory.At("default/member/kvorum/member.json");
+        Assert.Contains("host.example", await File.ReadAllTextAsync(metadata, Cancel));
     }
 
     /// <summary>The arguments of kubeadm 1.34, and the experimental names of earlier versions.</summary>

@@ -40,7 +40,16 @@ public sealed record Migration(ulong Source, MigrationPhase Phase, long Revision
 {
     internal const int Bytes = 1 + 8 + 8;
 
+    /// <summary>The <see cref="Source"/> of a restore, whose rows come from a backup and not from a cluster.</summary>
+    internal const ulong BackupSource = ulong.MaxValue;
+
     public bool RefusesWrites => Phase is not MigrationPhase.Finished;
+
+    /// <summary>
+    /// Whether this is the restore of a backup. Its rows are complete from the start, and the cluster's first leader
+    /// finishes it at a higher revision.
+    /// </summary>
+    public bool IsRestore => Source == BackupSource;
 
     internal bool IsActive => Phase < MigrationPhase.Finished;
 

@@ -159,13 +159,14 @@ internal sealed class SnapshotContent : IDisposable
     /// </summary>
     /// <param name="revisionIncrease">The amount to add to the snapshot's revision.</param>
     /// <param name="isCompacted">Whether to discard all history before the newest revision.</param>
+    /// <param name="awaitsRevision">See <see cref="InitialState.AwaitsRevision"/>.</param>
     /// <exception cref="InvalidDataException">
     /// The snapshot has content that cannot be stored; the message says which.
     /// </exception>
-    public LoadedSnapshot Load(long revisionIncrease = 0, bool isCompacted = false)
+    public LoadedSnapshot Load(long revisionIncrease = 0, bool isCompacted = false, bool awaitsRevision = false)
     {
         _passes = ImportPasses;
-        return Load(Resolve, revisionIncrease, isCompacted);
+        return Load(Resolve, revisionIncrease, isCompacted, awaitsRevision);
     }
 
     /// <summary>
@@ -175,7 +176,8 @@ internal sealed class SnapshotContent : IDisposable
     /// <exception cref="InvalidDataException">
     /// The snapshot has content that cannot be stored; the message says which.
     /// </exception>
-    public LoadedSnapshot Summarize() => Load(resolver: null, revisionIncrease: 0, isCompacted: false);
+    public LoadedSnapshot Summarize() =>
+        Load(resolver: null, revisionIncrease: 0, isCompacted: false, awaitsRevision: false);
 
     /// <summary>Reports 100% progress, which an import that skips rows would otherwise not reach.</summary>
     public void ReportEnd() => Report(_bytesTotal);
@@ -189,11 +191,11 @@ internal sealed class SnapshotContent : IDisposable
             progress?.Report(done);
         };
 
-    private LoadedSnapshot Load(ValueResolver? resolver, long revisionIncrease, bool isCompacted)
+    private LoadedSnapshot Load(ValueResolver? resolver, long revisionIncrease, bool isCompacted, bool awaitsRevision)
     {
         long revision, compacted;
         LiveKeys live;
-        using (var first = new InitialState { Resolver = resolver })
+        using (var first = new InitialState { Resolver = resolver, AwaitsRevision = awaitsRevision })
         {
             (revision, compacted) = Fill(first, []);
             Require(
@@ -209,7 +211,7 @@ internal sealed class SnapshotContent : IDisposable
             }
         }
 
-        using var second = new InitialState { Resolver = resolver };
+        using var second = new InitialState { Resolver = resolver, AwaitsRevision = awaitsRevision };
         Fill(second, live.Strays);
         return new LoadedSnapshot(second.Capture(revision, compacted), live.Count, live.Strays.Count);
     }
