@@ -1,3 +1,6 @@
+using System.Text;
+using System.Text.Unicode;
+
 namespace Kvorum.Client;
 
 /// <summary>A configuration provider with one setting for each key under a prefix.</summary>
@@ -5,7 +8,7 @@ internal sealed class ClusterSettings(KvorumClientOptions options, string prefix
     : ClusterConfiguration(options, $"{prefix}/", isOptional)
 {
     private readonly object _taking = new();
-    private DistributedDictionary<string>? _settings;
+    private DistributedDictionary<Setting>? _settings;
     private bool _isMissing;
     private (string Key, string Problem)[] _mistakes = [];
 
@@ -50,15 +53,15 @@ internal sealed class ClusterSettings(KvorumClientOptions options, string prefix
     /// Whether the current settings already reflect a change. Values are compared, not revisions, because after a
     /// restore from backup a newer change can have a lower revision than the value that it replaces.
     /// </summary>
-    private bool IsApplied(DictionaryChange<string> change) =>
+    private bool IsApplied(DictionaryChange<Setting> change) =>
         Data.TryGetValue(SettingMistakes.PathOf(change.Key), out var value)
-            ? !change.IsRemoved && value == change.Value
+            ? !change.IsRemoved && value == change.Value.Text
             : change.IsRemoved;
 
-    private Task<DistributedDictionary<string>> OpenAsync() =>
-        DistributedDictionary<string>.OpenAsync(Client, prefix, new TextValueSerializer(), RefreshPolicy.Live, Stop);
+    private Task<DistributedDictionary<Setting>> OpenAsync() =>
+        DistributedDictionary<Setting>.OpenAsync(Client, prefix, new SettingFormat(), RefreshPolicy.Live, Stop);
 
-    private void ApplyAndNotify(DistributedDictionary<string> settings)
+    private void ApplyAndNotify(DistributedDictionary<Setting> settings)
     {
         if (Apply(settings))
         {
@@ -68,13 +71,14 @@ internal sealed class ClusterSettings(KvorumClientOptions options, string prefix
 
     /// <summary>Applies all settings of one revision.</summary>
     /// <returns>Whether any setting has changed.</returns>
-    private bool Apply(DistributedDictionary<string> settings)
+    private bool Apply(DistributedDictionary<Setting> settings)
     {
         lock (_taking)
         {
             var data = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-            var ordered = settings.OrderBy(setting => setting.Key, StringComparer.Ordinal).ToArray();
-            foreach (var (key, value) in ordered)
+            var ordered = settings.OrderBy(setting => setting.Key, StringComparer.Ordinal)
+                .Select(setting => KeyValuePair.Create(setting.Key, setting.Value.Text)).ToArray();
+            foreach (var (key, value) in ordered.Where(setting => setting.Value is not null))
             {
                 data[SettingMistakes.PathOf(key)] = value;
             }
@@ -94,5 +98,17 @@ internal sealed class ClusterSettings(KvorumClientOptions options, string prefix
             _isMissing = data.Count == 0;
             return Replace(data);
         }
+    }
+
+    /// <param name="Text">Null if the value is not UTF-8.</param>
+    private readonly record struct Setting(string? Text);
+
+    /// <summary>Reads any value, because a dictionary reports no change for one that it cannot read.</summary>
+    private sealed class SettingFormat : IValueSerializer<Setting>
+    {
+        public Bytes Serialize(Setting value) => throw new NotSupportedException("Settings are only read.");
+
+        public Setting Deserialize(Bytes bytes) =>
+            new(Utf8.IsValid(bytes.Span) ? Encoding.UTF8.GetString(bytes.Span) : null);
     }
 }

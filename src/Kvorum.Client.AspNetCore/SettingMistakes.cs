@@ -9,16 +9,22 @@ internal static class SettingMistakes
     public static string PathOf(string key) =>
         key.Replace("/", ConfigurationPath.KeyDelimiter, StringComparison.Ordinal);
 
-    /// <param name="settings">The settings, in the order in which they are applied.</param>
+    /// <param name="settings">The settings, in the order in which they are applied; null if not text.</param>
     /// <returns>
     /// The key of each faulty setting, with a description of its problem. The description never quotes the setting's
     /// value.
     /// </returns>
-    public static IEnumerable<(string Key, string Problem)> In(IEnumerable<KeyValuePair<string, string>> settings)
+    public static IEnumerable<(string Key, string Problem)> In(IEnumerable<KeyValuePair<string, string?>> settings)
     {
         var keys = new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
         foreach (var (key, value) in settings)
         {
+            if (value is null)
+            {
+                yield return (key, "its value is not valid UTF-8.");
+                continue;
+            }
+
             if (keys.TryGetValue(PathOf(key), out var overridden))
             {
                 yield return (overridden, $"'{key}' names the same setting and wins. Delete one of them.");

@@ -28,6 +28,18 @@ public sealed class ConfigurationTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task A_setting_whose_value_is_no_longer_text_is_dropped()
+    {
+        await _client.PutAsync("binary/A", "1");
+        using var settings = new ConfigurationManager();
+        settings.AddKvorum(_client.Options, "binary");
+
+        await _client.PutAsync("binary/A", new byte[] { 0xFF });
+
+        await Wait.UntilAsync("the dropped setting", Wait.Usual, () => !settings.GetChildren().Any());
+    }
+
+    [Fact]
     public async Task A_key_that_is_renamed_only_in_case_is_applied()
     {
         await _client.PutAsync("cased/x-id", "1");

@@ -48,6 +48,30 @@ public sealed class DictionaryCopyTests
     }
 
     [Fact]
+    public void A_comparison_of_snapshots_reports_an_unreadable_key_as_removed_only_once_it_is_deleted()
+    {
+        var readable = Next(DictionarySnapshot<int>.Empty, 1, ("a", 1)).After;
+        var unreadable = Load(readable, 2);
+        var reloaded = Load(unreadable, 3);
+        var (deleted, changes) = Next(reloaded, 4, ("a", null));
+        var recreated = Load(deleted, 5);
+
+        Assert.Empty(unreadable.Since(readable));
+        Assert.Empty(reloaded.Since(readable));
+        Assert.Equal([new("a", 1, IsRemoved: true, 4)], changes);
+        Assert.Equal(changes, deleted.Since(unreadable));
+        Assert.True(Assert.Single(recreated.Since(readable)).IsRemoved);
+        Assert.Equal(["a: 2"], Next(reloaded, 4, ("a", 2)).After.Since(unreadable).Select(change => $"{change}"));
+
+        static DictionarySnapshot<int> Load(DictionarySnapshot<int> superseded, long revision)
+        {
+            var load = new DictionarySnapshotBuilder<int>(DictionarySnapshot<int>.Empty, Codec, superseded);
+            load.Put(new KeyValue("d/a", "not a number", revision, revision, 1, 0));
+            return load.ToSnapshot(revision);
+        }
+    }
+
+    [Fact]
     public async Task Who_waits_for_a_revision_goes_on_when_it_is_reached_and_not_before()
     {
         var waiters = new RevisionWaiters();

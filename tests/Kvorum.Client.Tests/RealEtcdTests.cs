@@ -39,6 +39,69 @@ public sealed class RealEtcdTests
         }
     }
 
+    [Theory]
+    [InlineData("3.4")]
+    [InlineData("3.5")]
+    public async Task A_refreshed_dictionary_misses_no_change(string version)
+    {
+        using var etcd = await EtcdProcess.StartVersionAsync(version);
+        using var client = new KvorumClient(Options(etcd.ClientUrl));
+        await using var frozen = await DistributedDictionary<int>.OpenAsync(client, "d", RefreshPolicy.Frozen);
+        await using var always = await DistributedDictionary<int>.OpenAsync(client, "d", RefreshPolicy.Always);
+        var told = DictionaryTests.TakeAsync(frozen.Changes(), 15);
+        List<string> expected = [];
+        foreach (var round in Enumerable.Range(0, 5))
+        {
+            // This key leaves no trace in a listing. The other write moves the revision past the last event.
+            await client.PutAsync("d/brief", "0");
+            await client.DeleteAsync("d/brief");
+            var other = await client.PutAsync("other", "");
+            await frozen.RefreshAsync();
+            Assert.Equal((round, true), (frozen.Count, frozen.Revision >= other));
+
+            await client.PutAsync($"d/{round}", "1");
+            await client.PutAsync("other", "");
+            await frozen.RefreshAsync();
+            Assert.Equal((round + 1, round + 1), (frozen.Count, always.Count));
+            expected.AddRange(["brief: 0", "brief removed", $"{round}: 1"]);
+        }
+
+        Assert.Equal(expected, (await told).Select(change => $"{change}"));
+    }
+
+    /// <summary>etcd 3.4.23 omits the deletes of the compacted revision from a watch that starts there.</summary>
+    [Fact]
+    public async Task A_dictionary_gets_a_delete_at_the_compacted_revision()
+    {
+        using var etcd = await EtcdProcess.StartAsync();
+        using var client = new KvorumClient(Options(etcd.ClientUrl));
+        var written = await client.PutAsync("d/tea", "1");
+        await using var frozen = await DistributedDictionary<int>.OpenAsync(client, "d", RefreshPolicy.Frozen);
+        await client.DeleteAsync("d/tea");
+        await client.PutAsync("d/milk", "2");
+        await client.CompactAsync(written + 1);
+
+        await frozen.RefreshAsync();
+
+        Assert.Equal(["milk"], frozen.Keys);
+    }
+
+    /// <summary>The worst misfire: without progress notifications, an idle dictionary would never be current.</summary>
+    [Fact]
+    public async Task An_idle_dictionary_is_current_and_refreshes_while_other_keys_change()
+    {
+        using var etcd = await EtcdProcess.StartAsync();
+        using var client = new KvorumClient(Options(etcd.ClientUrl));
+        await client.PutAsync("d/tea", "2");
+        var serializer = new WritingSerializer(() => client.PutAsync("other", ""));
+
+        await using var live = await DistributedDictionary<string>.OpenAsync(client, "d", serializer);
+
+        Assert.True(live.IsCurrent);
+        var done = await live.CommitAsync(new Transaction().Then(Step.Put("other", "")));
+        Assert.Equal(done.Revision, live.Revision);
+    }
+
     [Fact]
     public async Task A_queue_waits_keeps_its_order_delays_and_gives_up()
     {

@@ -91,6 +91,9 @@ internal sealed class Endpoint : IDisposable
     /// </summary>
     public bool IsEtcd => _isEtcd;
 
+    /// <summary>Whether the last gRPC response showed that the server is Kvorum.</summary>
+    public bool IsKvorum => _isKvorum;
+
     /// <summary>
     /// Whether the endpoint has never responded, and a configuration mistake was identified as the cause.
     /// </summary>

@@ -38,6 +38,13 @@ internal sealed class DictionaryCopy<TValue>
     private readonly List<ChangeQueue<TValue>> _readers = [];
     private readonly TaskCompletionSource _followed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile DictionarySnapshot<TValue> _snapshot = DictionarySnapshot<TValue>.Empty;
+
+    /// <summary>
+    /// The same entries at a later revision, at which a read has found them unchanged. The watch still continues from
+    /// <c>_snapshot</c>, because keys may have come and gone in between.
+    /// </summary>
+    private volatile DictionarySnapshot<TValue>? _confirmed;
+
     private volatile Connection? _connection;
     private Exception? _end;
     private bool _hasEnded;
@@ -62,9 +69,10 @@ internal sealed class DictionaryCopy<TValue>
         _receivedAt = Time.GetTimestamp();
     }
 
-    public DictionarySnapshot<TValue> Snapshot => _snapshot;
+    public DictionarySnapshot<TValue> Snapshot => _confirmed ?? _snapshot;
 
-    public bool IsCurrent => _connection is { Watcher.IsCurrent: true };
+    public bool IsCurrent => _connection?.Watcher is { IsConnected: true } watcher
+        && (watcher.IsCurrent || (watcher.IsOnOldEtcd && Snapshot.Revision >= watcher.EstablishedAt));
 
     /// <summary>Completes when the watch has caught up for the first time, or the copy has stopped updating.</summary>
     public Task Followed => _followed.Task;
@@ -164,6 +172,7 @@ internal sealed class DictionaryCopy<TValue>
         var connection = _connection;
         var seenAt = began;
         var pause = hasEvent ? EventWait : FirstAskPause;
+        DictionarySnapshot<TValue>? compared = null;
         while (!reached.IsCompleted)
         {
             // Incoming data normally extends the wait. It does not if a reload has failed or a large change keeps being
@@ -186,7 +195,11 @@ internal sealed class DictionaryCopy<TValue>
                 connection.Leave();
             }
 
-            if (!hasEvent && connection is not null)
+            if (!hasEvent && connection is { Watcher.IsOnOldEtcd: true })
+            {
+                compared = await ConfirmUnlessAsync(compared, cancel).ConfigureAwait(false);
+            }
+            else if (!hasEvent && connection is not null)
             {
                 // The request is not awaited, because sending it may hang on a broken connection.
                 _ = connection.Watcher.RequestProgressAsync();
@@ -271,7 +284,7 @@ internal sealed class DictionaryCopy<TValue>
         var revision = 0L;
         var replaced = _client.ClusterReplaced;
         var update = new DictionarySnapshotBuilder<TValue>(
-            DictionarySnapshot<TValue>.Empty with { Replaced = replaced }, _codec);
+            DictionarySnapshot<TValue>.Empty with { Replaced = replaced }, _codec, superseded: _snapshot);
         var all = _client.PagesAsync(_codec.Range, new ListOptions { SkipsCount = true, OnData = OnData }, cancel);
         await foreach (var page in all.ConfigureAwait(false))
         {
@@ -298,6 +311,7 @@ internal sealed class DictionaryCopy<TValue>
             FromRevision = _snapshot.Revision + 1,
             TellsProgress = true,
             SurvivesCompaction = true,
+            GuardsAgainstOldEtcd = true,
             Replaced = _snapshot.Replaced,
             OnData = () =>
             {
@@ -312,7 +326,12 @@ internal sealed class DictionaryCopy<TValue>
             await foreach (var batch in connection.Watcher.WithCancellation(connection.Left).ConfigureAwait(false))
             {
                 Take(batch);
-                if (connection.Watcher.IsCurrent)
+                if (!IsCurrent && connection.Watcher.IsOnOldEtcd)
+                {
+                    await ConfirmAsync(_snapshot, connection.Left).ConfigureAwait(false);
+                }
+
+                if (IsCurrent)
                 {
                     _followed.TrySetResult();
                 }
@@ -326,6 +345,63 @@ internal sealed class DictionaryCopy<TValue>
         finally
         {
             _connection = null;
+        }
+    }
+
+    /// <summary>
+    /// Takes the place of a progress notification on an old etcd. If the cluster has as many keys as the snapshot, and
+    /// none is newer, the snapshot is valid at the cluster's revision. Otherwise the watch has events to deliver.
+    /// </summary>
+    private async Task ConfirmAsync(DictionarySnapshot<TValue> known, CancellationToken cancel)
+    {
+        var newest = new ListOptions
+        {
+            Limit = 1,
+            IsKeysOnly = true,
+            Order = KeyOrder.ModRevision,
+            IsDescending = true,
+        };
+        var page = await _client.ListAsync(_codec.Range, newest, cancel).ConfigureAwait(false);
+        var isSame = page.Count == known.Values.Count + known.Unreadable.Count
+            && page.Items.All(item => item.ModRevision <= known.Revision);
+        lock (_publishing)
+        {
+            if (isSame && !_hasEnded && !known.Replaced.IsCancellationRequested && page.Revision > Snapshot.Revision)
+            {
+                _confirmed = known with { Revision = page.Revision };
+                _waiters.Reached(page.Revision, known.Replaced);
+            }
+        }
+    }
+
+    /// <summary>Confirms the copy, unless it is still the snapshot that was compared last.</summary>
+    /// <returns>The snapshot that has been compared; null if the cluster could not be read.</returns>
+    private async Task<DictionarySnapshot<TValue>?> ConfirmUnlessAsync(
+        DictionarySnapshot<TValue>? compared, CancellationToken cancel)
+    {
+        var known = _snapshot;
+        try
+        {
+            if (!ReferenceEquals(known, compared))
+            {
+                await ConfirmAsync(known, cancel).ConfigureAwait(false);
+            }
+
+            return known;
+        }
+        catch (Exception e) when (e is KvorumClientException or ObjectDisposedException)
+        {
+            return null; // The caller's own limit ends its wait.
+        }
+    }
+
+    /// <summary>Replaces the snapshot. The caller holds <c>_publishing</c>.</summary>
+    private void Advance(DictionarySnapshot<TValue> next)
+    {
+        _snapshot = next;
+        if (_confirmed is { } confirmed && (confirmed.Revision <= next.Revision || confirmed.Replaced != next.Replaced))
+        {
+            _confirmed = null;
         }
     }
 
@@ -348,8 +424,12 @@ internal sealed class DictionaryCopy<TValue>
 
         if (batch.Changes.Count == 0)
         {
-            _snapshot = _snapshot with { Revision = batch.Revision }; // There is no change to publish.
-            _waiters.Reached(batch.Revision, _snapshot.Replaced);
+            lock (_publishing)
+            {
+                Advance(_snapshot with { Revision = batch.Revision }); // There is no change to publish.
+                _waiters.Reached(Snapshot.Revision, _snapshot.Replaced);
+            }
+
             return;
         }
 
@@ -360,8 +440,7 @@ internal sealed class DictionaryCopy<TValue>
             update.Apply(change);
         }
 
-        // Older versions of etcd let a progress notification overtake the events before it (etcd-io/etcd#15220).
-        Publish(update, Math.Max(batch.Revision, _snapshot.Revision), update.Changes);
+        Publish(update, batch.Revision, update.Changes);
     }
 
     private void Publish(
@@ -369,15 +448,16 @@ internal sealed class DictionaryCopy<TValue>
     {
         lock (_publishing)
         {
-            _snapshot = update.ToSnapshot(revision);
+            Advance(update.ToSnapshot(revision));
             foreach (var reader in _readers)
             {
                 reader.Add(_snapshot, changes);
             }
+
+            ForgetTransfers();
+            _waiters.Reached(Snapshot.Revision, _snapshot.Replaced);
         }
 
-        ForgetTransfers();
-        _waiters.Reached(revision, _snapshot.Replaced);
         foreach (var problem in update.Problems.Take(ProblemsLoggedMax))
         {
             _client.Logger.ValueUnreadable($"{problem.Key}", problem.Revision, problem.Problem);

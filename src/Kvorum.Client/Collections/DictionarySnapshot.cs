@@ -20,6 +20,13 @@ internal sealed record DictionarySnapshot<TValue>(
     /// </summary>
     public CancellationToken Replaced { get; init; }
 
+    /// <summary>
+    /// The last readable value of each key that has since been overwritten with an unreadable one. It is kept to report
+    /// the key's removal.
+    /// </summary>
+    public ImmutableDictionary<string, StoredValue<TValue>> Overwritten { get; init; } =
+        ImmutableDictionary.Create<string, StoredValue<TValue>>(StringComparer.Ordinal);
+
     /// <summary>Returns the changes from an earlier snapshot to this one, in revision order.</summary>
     public List<DictionaryChange<TValue>> Since(DictionarySnapshot<TValue> earlier)
     {
@@ -33,9 +40,9 @@ internal sealed record DictionarySnapshot<TValue>(
             }
         }
 
-        foreach (var (key, before) in earlier.Values)
+        foreach (var (key, before) in earlier.Values.Concat(earlier.Overwritten))
         {
-            if (!Values.ContainsKey(key))
+            if (!Values.ContainsKey(key) && !Overwritten.ContainsKey(key))
             {
                 changes.Add(new DictionaryChange<TValue>(key, before.Value, IsRemoved: true, Revision));
             }

@@ -3,12 +3,15 @@ using System.Collections.Immutable;
 namespace Kvorum.Client;
 
 /// <summary>Builds a dictionary's next snapshot, and records the changes that lead to it.</summary>
+/// <param name="superseded">For a full load, which begins empty, the snapshot that it replaces.</param>
 internal sealed class DictionarySnapshotBuilder<TValue>(
-    DictionarySnapshot<TValue> before, DictionaryCodec<TValue> codec)
+    DictionarySnapshot<TValue> before, DictionaryCodec<TValue> codec, DictionarySnapshot<TValue>? superseded = null)
     where TValue : notnull
 {
     private readonly ImmutableDictionary<string, StoredValue<TValue>>.Builder _values = before.Values.ToBuilder();
     private readonly ImmutableDictionary<string, UnreadableValue>.Builder _unreadable = before.Unreadable.ToBuilder();
+    private readonly ImmutableDictionary<string, StoredValue<TValue>>.Builder _overwritten =
+        before.Overwritten.ToBuilder();
 
     public List<DictionaryChange<TValue>> Changes { get; } = [];
 
@@ -22,12 +25,20 @@ internal sealed class DictionarySnapshotBuilder<TValue>(
         if (!isForeign && codec.TryDecode(found, out problem) is { } value)
         {
             _unreadable.Remove(key);
+            _overwritten.Remove(key);
             _values[key] = value;
             Record(new DictionaryChange<TValue>(key, value.Value, IsRemoved: false, found.ModRevision));
             return;
         }
 
-        Remove(key, found.ModRevision);
+        // The key still exists, and there is no value to report, so this is not recorded as a change.
+        if ((_values.GetValueOrDefault(key) ?? superseded?.Values.GetValueOrDefault(key)
+            ?? superseded?.Overwritten.GetValueOrDefault(key)) is { } last)
+        {
+            _overwritten[key] = last;
+        }
+
+        _values.Remove(key);
         var reason = problem?.Message ?? "the key is empty or not valid UTF-8";
         _unreadable[key] = new UnreadableValue(found.Key, found.ModRevision, reason);
         Problems.Add(_unreadable[key]);
@@ -46,14 +57,19 @@ internal sealed class DictionarySnapshotBuilder<TValue>(
     }
 
     public DictionarySnapshot<TValue> ToSnapshot(long revision) =>
-        new(revision, _values.ToImmutable(), _unreadable.ToImmutable()) { Replaced = before.Replaced };
+        new(revision, _values.ToImmutable(), _unreadable.ToImmutable())
+        {
+            Replaced = before.Replaced,
+            Overwritten = _overwritten.ToImmutable(),
+        };
 
     private void Remove(string key, long revision)
     {
         _unreadable.Remove(key);
-        if (_values.TryGetValue(key, out var last))
+        if (_values.TryGetValue(key, out var last) || _overwritten.TryGetValue(key, out last))
         {
             _values.Remove(key);
+            _overwritten.Remove(key);
             Record(new DictionaryChange<TValue>(key, last.Value, IsRemoved: true, revision));
         }
     }

@@ -142,8 +142,9 @@ public sealed partial class DistributedDictionary<TValue>
     /// <param name="beginsWithAll">Yields the existing entries first, with no gap before the changes.</param>
     /// <remarks>
     /// The latest value of each key is always reported. If the reader falls 10,000 changes behind, or the copy must
-    /// reload after a compaction, it gets the net difference without intermediate values. The enumeration ends when the
-    /// dictionary is disposed.
+    /// reload after a compaction, it gets the net difference without intermediate values. A value that cannot be
+    /// deserialized is skipped, and listed in <see cref="UnreadableKeys"/>. The enumeration ends when the dictionary is
+    /// disposed.
     /// </remarks>
     /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
     public async IAsyncEnumerable<DictionaryChange<TValue>> Changes(

@@ -44,6 +44,12 @@ public sealed record WatchOptions
     internal bool IsIdleConsumer { get; init; }
 
     /// <summary>
+    /// Whether to find out if the server is an etcd whose watches can skip events, and to work around that; see
+    /// <see cref="Watcher.IsOnOldEtcd"/>. It needs <see cref="FromRevision"/>, and a caller that survives a compaction.
+    /// </summary>
+    internal bool GuardsAgainstOldEtcd { get; init; }
+
+    /// <summary>
     /// Called each time a part of a large response message arrives, to show that the stream is making progress.
     /// </summary>
     internal Action? OnData { get; init; }

@@ -6,7 +6,11 @@ namespace Kvorum.Client;
 /// <summary>One gRPC watch stream to one node. It does not reconnect.</summary>
 internal sealed class WatchStream : IDisposable
 {
+    /// <summary>The first etcd that has neither fault of <see cref="Watcher.IsOnOldEtcd"/>.</summary>
+    private static readonly Version FirstSoundEtcd = new(3, 5, 16);
+
     private readonly Endpoint _endpoint;
+    private readonly bool _checksVersion;
     private readonly TimeProvider _time;
     private readonly Action? _onData;
     private readonly (string Key, string Value)? _metadata;
@@ -22,6 +26,7 @@ internal sealed class WatchStream : IDisposable
     public WatchStream(Endpoint endpoint, TimeProvider time, WatchOptions options, CancellationToken cancel)
     {
         _endpoint = endpoint;
+        _checksVersion = options.GuardsAgainstOldEtcd;
         _time = time;
         _onData = endpoint.OnLargeData + options.OnData;
         _metadata = options.IsIdleConsumer ? (KvorumMetadata.IdleConsumer, "true") : null;
@@ -34,6 +39,9 @@ internal sealed class WatchStream : IDisposable
 
     /// <summary>Whether the watch has left the node, because a call has found it silent.</summary>
     public bool IsAbandoned { get; private set; }
+
+    /// <inheritdoc cref="Watcher.IsOnOldEtcd"/>
+    public bool IsOnOldEtcd { get; private set; }
 
     /// <summary>
     /// The response headers that help to detect a restored or replaced cluster; empty until the stream is open.
@@ -51,6 +59,9 @@ internal sealed class WatchStream : IDisposable
             await using (late.Token.Register(_end.Cancel).ConfigureAwait(false))
             await using (_abandoned.Register(_end.Cancel).ConfigureAwait(false))
             {
+                IsOnOldEtcd = _checksVersion && await MayBeOldEtcdAsync(token, limit).ConfigureAwait(false);
+                request.CreateRequest.StartRevision -= IsOnOldEtcd ? 1 : 0;
+
                 // On timeout, cancel the request instead of just no longer waiting for it. Otherwise its response would
                 // never be disposed, and the watch would keep running on the node.
                 var asked = _requests.WriteAsync(request, _end.Token).MayBeAbandoned();
@@ -108,10 +119,10 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
-    /// <summary>Requests a progress notification, unless another request is being sent.</summary>
+    /// <summary>Requests a progress notification, unless another request is being sent, or etcd is too old.</summary>
     public async Task RequestProgressAsync()
     {
-        if (Interlocked.Exchange(ref _isAsking, 1) != 0)
+        if (IsOnOldEtcd || Interlocked.Exchange(ref _isAsking, 1) != 0)
         {
             return;
         }
@@ -138,6 +149,24 @@ internal sealed class WatchStream : IDisposable
         _response?.Dispose();
         _requests.Dispose();
         _end.Dispose();
+    }
+
+    /// <summary>Asks a server other than Kvorum for its version. One that does not tell it counts as old.</summary>
+    private async Task<bool> MayBeOldEtcdAsync(string? token, TimeSpan limit)
+    {
+        await _endpoint.IdentifyAsync(_end.Token).ConfigureAwait(false);
+        if (_endpoint.IsKvorum)
+        {
+            return false;
+        }
+
+        var request = MessageBody.Frame(new V3.StatusRequest());
+        var status = await _endpoint
+            .CallUnaryAsync(EtcdMethods.Status, request, stamp: null, token, limit, _ => { }, _end.Token)
+            .ConfigureAwait(false);
+        var isSound = Version.TryParse(status.Response?.Version.Split('-')[0], out var version)
+            && version >= FirstSoundEtcd;
+        return !isSound && !_endpoint.IsKvorum;
     }
 
     private static async ValueTask<V3.WatchResponse> ReadAsync(

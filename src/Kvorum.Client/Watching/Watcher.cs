@@ -25,6 +25,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     private readonly List<V3.Event> _parts = [];
     private readonly Func<CancellationToken, Task<bool>> _canResume;
     private long _revision;
+    private long _establishedAt;
     private CancellationToken _replaced;
     private ObservedRevision _opened;
     private string? _token;
@@ -55,6 +56,17 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// delivered.
     /// </summary>
     internal bool IsCurrent => _isConnected && _hasCaughtUp;
+
+    /// <summary>
+    /// Whether the server may be an etcd before 3.5.16; known only with <c>GuardsAgainstOldEtcd</c>. Such a server can
+    /// send a requested progress notification before earlier events (etcd-io/etcd#15220), so none is requested. It also
+    /// omits the deletes of the compacted revision (etcd-io/etcd#18089), so the watch starts one revision early, and
+    /// is then refused as compacted.
+    /// </summary>
+    internal bool IsOnOldEtcd => _stream is { IsOnOldEtcd: true };
+
+    /// <summary>The node's revision when it last established the watch.</summary>
+    internal long EstablishedAt => Volatile.Read(ref _establishedAt);
 
     /// <summary>The revision up to which all changes have been reported; -1 before the first response.</summary>
     public long Revision => Volatile.Read(ref _revision);
@@ -167,6 +179,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
                 else if (!response.Canceled)
                 {
                     await CheckHistoryAsync(stream, cluster, revision, cancel).ConfigureAwait(false);
+                    Volatile.Write(ref _establishedAt, revision);
                 }
 
                 if (Take(response, endpoint) is { } batch)
@@ -342,6 +355,15 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
                     };
         }
 
+        if (IsOnOldEtcd && response.Events is [var first, ..] && first.Kv.ModRevision <= Revision)
+        {
+            DropReported(response);
+            if (response.Events.Count == 0)
+            {
+                return null;
+            }
+        }
+
         if (response.Fragment)
         {
             // A large revision arrives in fragments, but is delivered as one batch. Deliver earlier, complete revisions
@@ -386,6 +408,14 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         var last = response.Events.Count > 0 ? response.Events[^1].Kv.ModRevision : response.Header.Revision;
         Volatile.Write(ref _revision, Math.Max(Revision, last));
         return new KeyChanges(last, [.. response.Events.Select(KeyChange.FromPb)]);
+    }
+
+    /// <summary>Removes the events of the revision by which a watch on an old etcd starts early.</summary>
+    private void DropReported(V3.WatchResponse response)
+    {
+        V3.Event[] later = [.. response.Events.Where(one => one.Kv.ModRevision > Revision)];
+        response.Events.Clear();
+        response.Events.AddRange(later);
     }
 
     private V3.WatchRequest Request()
