@@ -21,6 +21,12 @@ public sealed class ConnectionStringTests
         Assert.Equal(TimeSpan.FromSeconds(5), options.Timeout);
     }
 
+    [Theory]
+    [InlineData("a:1", true)]
+    [InlineData("a:1;refusesChangedValues=false", false)]
+    public void Changed_values_are_refused_unless_the_string_allows_them(string text, bool refuses) =>
+        Assert.Equal(refuses, ClusterAddress.Parse(text).RefusesChangedValues);
+
     [Fact]
     public void A_quoted_password_is_kept_whole_and_tls_changes_the_default_scheme()
     {
@@ -68,6 +74,7 @@ public sealed class ConnectionStringTests
     [InlineData("a:1;Timeout=1:30", "Timeout:")]
     [InlineData("a:1;Timeout=1e300", "Timeout:")]
     [InlineData("a:1;PingInterval=10ms", "PingInterval:")]
+    [InlineData("a:1;RefusesChangedValues=off", "RefusesChangedValues: expected true or false")]
     public void An_error_names_the_key_and_never_the_password(string text, string expected)
     {
         var error = Assert.Throws<ArgumentException>(() => KvorumClientOptions.Parse(text));

@@ -176,6 +176,38 @@ public sealed class DictionaryTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task An_unreadable_value_is_no_removal_but_its_deletion_is()
+    {
+        await using var flags = await DistributedDictionary<int>.OpenAsync(_client, "newer");
+        var told = TakeAsync(flags.Changes(), 3);
+
+        await flags.SetAsync("a", 1);
+        await _client.PutAsync("newer/a", "{}");
+        await flags.SetAsync("b", 2);
+        await flags.RemoveAsync("a");
+
+        Assert.Equal(
+            [("a", 1, false), ("b", 2, false), ("a", 1, true)],
+            (await told).Select(c => (c.Key, c.Value, c.IsRemoved)));
+    }
+
+    [Fact]
+    public async Task Values_that_were_stored_with_the_option_off_stay_readable_and_removable()
+    {
+        using var lenient = new KvorumClient(_client.Options with { RefusesChangedValues = false });
+        await using var old = await DistributedDictionary<ChangedValueTests.Wallet>.OpenAsync(lenient, "wallets");
+        await using var today = await DistributedDictionary<ChangedValueTests.Wallet>.OpenAsync(_client, "wallets");
+        var wallet = new ChangedValueTests.Wallet { Owner = "ann" }.Deposit(1250);
+        await old.SetAsync("ann", wallet);
+
+        await Assert.ThrowsAsync<ArgumentException>(() => today.SetAsync("bob", wallet));
+
+        Assert.Equal("ann", (await today.ReadAsync("ann"))?.Value.Owner);
+        Assert.True(await today.RemoveAsync("ann"));
+        Assert.Empty(today);
+    }
+
+    [Fact]
     public async Task A_serializer_that_throws_fails_the_write_and_not_the_copy()
     {
         await using var moody = await DistributedDictionary<string>.OpenAsync(_client, "moody", new MoodySerializer());

@@ -52,7 +52,7 @@ public sealed partial class ValueEffectTests
     [Fact]
     public void An_asynchronous_sequence_is_refused()
     {
-        Assert.Throws<NotSupportedException>(() => Json(new Box<IAsyncEnumerable<string>>(Once().ToAsyncEnumerable())));
+        Assert.Throws<ArgumentException>(() => Json(new Box<IAsyncEnumerable<string>>(Once().ToAsyncEnumerable())));
         Assert.Throws<ArgumentException>(() => Json((1, Once().ToAsyncEnumerable())));
     }
 

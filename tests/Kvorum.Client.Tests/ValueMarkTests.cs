@@ -2,10 +2,11 @@ using System.Runtime.Serialization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Xml.Serialization;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Client.Tests;
 
-/// <summary>A field marked as not serialized is not stored. Properties are stored as in every release.</summary>
+/// <summary>A field marked as not serialized is not stored. Such a property is stored only if it says so.</summary>
 public sealed partial class ValueMarkTests
 {
     [Fact]
@@ -18,7 +19,39 @@ public sealed partial class ValueMarkTests
     }
 
     [Fact]
-    public void Marked_properties_that_a_read_restores_are_stored()
+    public void A_property_that_only_other_serializers_ignore_is_refused_even_with_the_option_off()
+    {
+        var lenient = new ChangedValuePolicy(NullLogger.Instance, refuses: false);
+        var withFields = new JsonSerializerOptions { IncludeFields = true };
+
+        Assert.Contains("Login.Password at $.password", Refusal(new Login { Password = "secret" }));
+        Assert.Contains("[System.Text.Json.Serialization.JsonIgnore]", Refusal(new Login()));
+        Assert.Contains("Login.Password", Refusal(new List<object> { (1, new Login()) }));
+        Assert.Contains("OtherLogin.Password", Refusal(new OtherLogin(Password: "secret")));
+        Assert.Contains("RuntimeLogin.Password", Refusal(new RuntimeLogin(Password: "secret")));
+        Assert.Contains("Unread.Runtime", Refusal(new Unread(), withFields));
+        Assert.Throws<ArgumentException>(() => new JsonValueSerializer<Login>(Marks.Default.Login).Serialize(new()));
+        Assert.Null(Copy(new IgnoredLogin { Password = "secret" }).Password);
+
+        string Refusal<T>(T value, JsonSerializerOptions? options = null)
+            where T : notnull => Assert.Throws<ArgumentException>(
+            () => new JsonValueSerializer<T>(options).Json.Write(value, lenient)).Message;
+    }
+
+    [Fact]
+    public void A_stored_value_with_a_marked_property_is_still_read_and_found_in_a_set()
+    {
+        const string Stored = """{"password":"secret"}""";
+        var serializer = new JsonValueSerializer<Login>();
+
+        var login = serializer.Deserialize(Stored);
+
+        Assert.Equal("secret", login.Password);
+        Assert.Equal(Stored, serializer.Json.WriteMember(login, isStored: false).Bytes.ToString());
+    }
+
+    [Fact]
+    public void Marked_properties_that_are_included_are_stored()
     {
         Assert.Equal(Settable.Filled(), Copy(Settable.Filled()));
         Assert.Equal("x", Copy(new Constructed("x")).Bound);
@@ -37,7 +70,7 @@ public sealed partial class ValueMarkTests
 
         Assert.Equal(
             JsonSerializer.Serialize(value, JsonSerializerOptions.Web),
-            new JsonValueSerializer<Computed>().Json.WriteMember(value, isStored: true).Bytes.ToString());
+            new JsonValueSerializer<Computed>().Json.WriteMember(value, isStored: false).Bytes.ToString());
     }
 
     private static T Copy<T>(T value)
@@ -86,15 +119,18 @@ public sealed partial class ValueMarkTests
     internal sealed record Settable
     {
         [field: NonSerialized]
+        [JsonInclude]
         public string? Runtime { get; set; }
 
         [IgnoreDataMember]
+        [JsonInclude]
         public string? Contract { get; set; }
 
         [XmlIgnore]
         public string? Xml { get; init; }
 
         [JsonNet.JsonIgnore]
+        [JsonInclude]
         public string? Other { get; set; }
 
         public static Settable Filled() => new() { Runtime = "a", Contract = "b", Xml = "c", Other = "d" };
@@ -103,15 +139,18 @@ public sealed partial class ValueMarkTests
     internal sealed class Constructed(string bound)
     {
         [IgnoreDataMember]
+        [JsonInclude]
         public string Bound { get; } = bound;
     }
 
     internal sealed class Guarded
     {
         [IgnoreDataMember]
+        [JsonInclude]
         public string Secret { get; private set; } = "";
 
         [IgnoreDataMember]
+        [JsonInclude]
         [JsonObjectCreationHandling(JsonObjectCreationHandling.Populate)]
         public List<string> Filled { get; } = [];
 
@@ -122,6 +161,23 @@ public sealed partial class ValueMarkTests
         }
     }
 
+    internal sealed class Login
+    {
+        [IgnoreDataMember]
+        public string? Password { get; set; }
+    }
+
+    internal sealed class IgnoredLogin
+    {
+        [IgnoreDataMember]
+        [JsonIgnore]
+        public string? Password { get; set; }
+    }
+
+    internal sealed record OtherLogin([property: JsonNet.JsonIgnore] string Password);
+
+    internal sealed record RuntimeLogin([field: NonSerialized] string Password);
+
     /// <summary>Json.NET's attribute is found by its name.</summary>
     internal static class JsonNet
     {
@@ -130,5 +186,6 @@ public sealed partial class ValueMarkTests
     }
 
     [JsonSerializable(typeof(Unread))]
+    [JsonSerializable(typeof(Login))]
     internal sealed partial class Marks : JsonSerializerContext;
 }

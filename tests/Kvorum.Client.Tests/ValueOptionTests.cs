@@ -104,6 +104,7 @@ public sealed class ValueOptionTests
         public int Age;
 
         [IgnoreDataMember]
+        [JsonInclude]
         public string Kind { get; } = "dog";
     }
 

@@ -63,7 +63,7 @@ public sealed partial class ValueTests
         IsRefused(new BigInteger(12), "comes back changed");
         IsRefused(new Secret(3), "only non-public members");
         IsRefused<IComparable>(3, "interface");
-        IsRefused(new Box<string>("tea \uD83C"), "surrogate");
+        IsRefused(new Box<string>("tea \uD83C"), "$.content has half a surrogate");
         IsRefused("\uD83C", "surrogate");
     }
 

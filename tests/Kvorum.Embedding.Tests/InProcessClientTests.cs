@@ -71,6 +71,30 @@ public sealed class InProcessClientTests
         await Until.TrueAsync("the setting changes", () => app.Configuration["colour"] == "blue");
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_value_that_comes_back_changed_is_refused_unless_the_option_allows_it(bool allows)
+    {
+        await using var programs = new ProgramSet(1);
+        await programs.StartAsync(1, allows ? options => options.RefusesChangedValues = false : null);
+        var wallet = new Wallet().Deposit(1250);
+        Func<Task>[] writes =
+        [
+            () => programs.Kvorum(1).PutJsonAsync("a", wallet, Cancel),
+            () => programs.Kvorum(1).TryPutJsonAsync("b", wallet, expectedRevision: 0, Cancel),
+            () => new DistributedList<Wallet>(programs.Client(1), "c").AppendAsync(wallet, Cancel),
+        ];
+
+        foreach (var write in writes)
+        {
+            var error = await Record.ExceptionAsync(write);
+            Assert.Equal(allows ? null : typeof(ArgumentException), error?.GetType());
+        }
+
+        Assert.Equal(allows, await programs.Kvorum(1).GetTextAsync("a", cancel: Cancel) is not null);
+    }
+
     [Fact]
     public async Task A_node_that_cannot_start_says_why_to_its_client_and_to_the_host()
     {
@@ -301,5 +325,20 @@ public sealed class InProcessClientTests
         }
 
         public ValueTask DisposeAsync() => _held?.DisposeAsync() ?? default;
+    }
+
+    private sealed class Wallet
+    {
+        private long _cents;
+
+        public string? Owner { get; set; }
+
+        public decimal Balance => _cents / 100m;
+
+        public Wallet Deposit(long cents)
+        {
+            _cents += cents;
+            return this;
+        }
     }
 }

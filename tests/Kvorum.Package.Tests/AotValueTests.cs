@@ -27,6 +27,9 @@ public sealed class AotValueTests(PackageFeed feed)
         new("class N { public List<T> A { get; } = []; }", "new N { A = { V } }", ".A[0]"),
         new("record N { public T B() => ((Nd)this).A; } record Nd(T A) : N;", "(N)new Nd(V)", ".B()"),
         new("class N { T _a; public T A() => _a; public N Of(T a) { _a = a; return this; } }", "new N().Of(V)", ".A()"),
+        new("struct N(T a) { public T A { get; } = a; }", "new N(V)", ".A"),
+        new("class N { T _b; public int C { get; set; } public T A => _b; public N Of(T a) { _b = a; return this; } }",
+            "new N().Of(V)", ".A"),
     ];
 
     /// <summary>The build has the feature switches of native AOT, but keeps all metadata.</summary>

@@ -70,10 +70,8 @@ internal static partial class Log
         "Revision {Revision} is committed but has not reached the local copy of dictionary {Name}.")]
     public static partial void WriteNotShown(this ILogger logger, string name, long revision);
 
-    [LoggerMessage(4156, LogLevel.Warning,
-        "A value of type {Type} is stored, but {Member} comes back changed. Give it a public setter or a constructor "
-        + "parameter, mark it [JsonIgnore], or use another serializer.")]
-    public static partial void ValueChanged(this ILogger logger, Type type, string member);
+    [LoggerMessage(4156, LogLevel.Warning, "A value of type {Type} is stored, but {Problem}")]
+    public static partial void ValueChanged(this ILogger logger, Type type, string problem);
 
     [LoggerMessage(EventId = 4166, Message =
         "The handler of queue {Queue} cannot be constructed. The worker pauses, and uses no attempt. Item: {Key}")]

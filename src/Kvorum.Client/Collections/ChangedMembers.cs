@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Reflection;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
@@ -14,39 +15,85 @@ internal static class ChangedMembers
     private const int StateDepthMax = 6;
 
     /// <param name="recordAgain">
-    /// Serializes the deserialized copy a second time. Members that differ between the two runs, such as the current
-    /// time, are not reported.
+    /// Serializes the deserialized copy once more. Its argument receives each object before the object is written.
     /// </param>
-    /// <returns>The paths of the outermost members that differ, without dictionary keys and array indexes.</returns>
-    public static string[] Find(JsonRecording value, JsonRecording copy, Func<JsonRecording> recordAgain)
+    /// <returns>
+    /// The outermost members that differ, except those that are computed from the clock or from ignored members.
+    /// </returns>
+    public static ChangedMember[] Find(
+        JsonRecording value, JsonRecording copy, Func<Action<WrittenObject>?, JsonRecording> recordAgain,
+        ChangedValuePolicy policy)
     {
-        if (value.Whole.AsSpan().SequenceEqual(copy.Whole))
+        ChangedMember[] objects = [.. ChangedObjects.Find(value, copy)];
+        if (objects.Length > 0 || value.Whole.AsSpan().SequenceEqual(copy.Whole))
         {
-            return [];
+            return objects;
         }
 
-        var owners = value.Reads.ToLookup(read => read.Name, read => read.ComputedFrom);
-        var copies = copy.Reads.ToLookup(read => read.Name, read => read.ComputedFrom);
-        var names = owners.Concat(copies).Select(member => member.Key).ToHashSet();
+        var reads = value.Reads.Concat(copy.Reads).ToLookup(read => read.Path);
+        var exempt = reads.Where(all => all.Any(read => read.IsOmitted)).Select(all => all.Key).ToHashSet();
 
-        // Do not compare a computed property if the private fields of its object survived the round trip. Any
-        // difference in the property then comes from the clock, from ignored members, or from other members, which are
-        // compared separately.
-        var exempt = names.Where(name => owners[name].Zip(copies[name], HaveSamePrivateState).All(isSame => isSame))
-            .Concat(value.OmittedFields).Concat(copy.OmittedFields).ToHashSet();
-        var changed = Differences(value, copy, names, exempt);
+        // Do not compare computed properties if all private fields survived the round trip. Any difference in them then
+        // comes from the clock, from ignored members, or from other members, which are compared separately.
+        var isSame = policy.SeesPrivateFields;
+        copy.Objects.ForEach(Pair(value, (original, own) => isSame = isSame && HaveSamePrivateState(original, own)));
+        if (isSame)
+        {
+            exempt.UnionWith(reads.Where(all => all.All(read => read.IsComputed)).Select(all => all.Key));
+        }
+
+        var changed = Differences(value, copy, reads, exempt);
         if (changed.Count > 0)
         {
-            changed.ExceptWith(Differences(copy, recordAgain(), names, exempt));
+            // Drop the members that change by themselves, such as the current time.
+            changed.ExceptWith(Differences(copy, recordAgain(null), reads, exempt));
         }
 
-        return [.. changed.Where(IsOutermost)];
+        if (changed.Count > 0)
+        {
+            // Drop the members that return when the copy gets the ignored members.
+            var restore = Pair(value, (original, own) => IgnoredMembers.Copy(original, own, policy.SeesPrivateFields));
+            changed.IntersectWith(Differences(value, recordAgain(restore), reads, exempt));
+        }
 
-        bool IsOutermost(string path) => !changed.Any(outer => path.StartsWith($"{outer}.", StringComparison.Ordinal));
+        // A coarse clock may have ticked just once, after the value was serialized. Only reading the value's own member
+        // again shows that. A getter can have side effects, so this is done only to avoid a refusal.
+        changed.RemoveWhere(path => policy.Refuses && HasTicked(value, path));
+        return
+        [
+            .. changed.Where(IsOutermost).Select(path => new ChangedMember(
+                path, $"{MemberRead.Describe(reads[path].FirstOrDefault())} {JsonRemedies.Changed}")),
+        ];
+
+        bool IsOutermost(string path) => !changed.Any(outer => IsInside(path, outer));
+    }
+
+    private static bool IsInside(string path, string outer) => path.StartsWith($"{outer}.", StringComparison.Ordinal);
+
+    private static bool HasTicked(JsonRecording value, string path) => value.Reads
+        .Where(read => read.Path == path || (read.IsComputed && IsInside(path, read.Path)))
+        .Any(JsonRecording.HasChanged);
+
+    /// <returns>
+    /// A function that takes a copy's objects in the order in which they are written, and passes each to
+    /// <paramref name="visit"/> together with the object at the same place in the value.
+    /// </returns>
+    private static Action<WrittenObject> Pair(JsonRecording value, Action<WrittenObject, object> visit)
+    {
+        var originals = value.Objects.Where(one => one.Type.Kind is JsonTypeInfoKind.Object)
+            .GroupBy(one => (one.Path, one.Type))
+            .ToDictionary(ones => ones.Key, ones => new Queue<WrittenObject>(ones));
+        return own =>
+        {
+            if (originals.GetValueOrDefault((own.Path, own.Type)) is { Count: > 0 } waiting)
+            {
+                visit(waiting.Dequeue(), own.Value);
+            }
+        };
     }
 
     private static HashSet<string> Differences(
-        JsonRecording one, JsonRecording other, HashSet<string> names, HashSet<string> exempt)
+        JsonRecording one, JsonRecording other, ILookup<string, MemberRead> reads, HashSet<string> exempt)
     {
         // Compare the documents as multisets of parsed elements, so that neither JSON escaping nor the order of a hash
         // table's items matters.
@@ -63,11 +110,13 @@ internal static class ChangedMembers
             var text = "";
             if (json.ValueKind is JsonValueKind.Object)
             {
-                foreach (var child in json.EnumerateObject()
-                    .Where(child => child.Name is not ("$id" or "$ref") && !exempt.Contains(child.Name)))
+                foreach (var child in json.EnumerateObject().Where(child => child.Name is not ("$id" or "$ref")))
                 {
-                    var inner = names.Contains(child.Name) ? $"{member}.{child.Name}" : member;
-                    Count(child.Value, inner, $"{path}.{child.Name}", step);
+                    var inner = $"{member}.{child.Name}";
+                    if (!exempt.Contains(inner))
+                    {
+                        Count(child.Value, reads.Contains(inner) ? inner : member, $"{path}.{child.Name}", step);
+                    }
                 }
             }
             else if (json.ValueKind is JsonValueKind.Array)
@@ -87,9 +136,8 @@ internal static class ChangedMembers
         }
     }
 
-    private static bool HaveSamePrivateState(object? one, object? other) =>
-        one is not null && one.GetType() == other?.GetType()
-        && HaveSame(JsonMembers.PrivateFieldsOf(one.GetType()), one, other, StateDepthMax);
+    private static bool HaveSamePrivateState(WrittenObject original, object copy) =>
+        HaveSame(JsonMembers.PrivateFieldsOf(original.Type.Type), original.Value, copy, StateDepthMax);
 
     private static bool HaveSame(FieldInfo[] fields, object one, object other, int depth) =>
         fields.All(field => AreSame(field.GetValue(one), field.GetValue(other), depth));

@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Collections.Concurrent;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
@@ -29,12 +30,15 @@ internal sealed class ExactJson<T>
     private readonly Lazy<JsonTypeInfo<T>> _markedWriter;
     private readonly bool _isChecked;
 
+    /// <summary>The unions that a value can contain, as a set. The writers find them.</summary>
+    private readonly ConcurrentDictionary<Type, bool> _unions = new();
+
     private ExactJson(JsonTypeInfo<T> given)
     {
         _given = given;
         _reader = JsonContracts.Extend(given, configure: null);
-        _valueWriter = new(() => JsonRecording.WriterFor(given, isMember: false));
-        _memberWriter = new(() => JsonRecording.WriterFor(given, isMember: true));
+        _valueWriter = new(() => JsonRecording.WriterFor(given, isMember: false, union => _unions[union] = true));
+        _memberWriter = new(() => JsonRecording.WriterFor(given, isMember: true, union => _unions[union] = true));
         _markedWriter = new(() => JsonContracts.Extend(
             given, options => options.TypeInfoResolver = options.TypeInfoResolver?.WithAddedModifier(RefuseBehaviour)));
 
@@ -54,12 +58,9 @@ internal sealed class ExactJson<T>
 
     public T? Read(ReadOnlySpan<byte> json) => Read(json, out _);
 
+    /// <param name="policy">Null for the default, which refuses every change.</param>
     /// <exception cref="ArgumentException">The value would not survive a round trip.</exception>
-    /// <remarks>Releases 0.4 and 0.5 of the package Kvorum call this overload, so its signature must stay.</remarks>
-    public byte[] Write(T value) => Write(value, policy: null);
-
-    /// <exception cref="ArgumentException">The value would not survive a round trip.</exception>
-    public byte[] Write(T value, ChangedValuePolicy? policy) =>
+    public byte[] Write(T value, ChangedValuePolicy? policy = null) =>
         Write(value, isMember: false, nameof(value), policy).Json;
 
     /// <param name="isStored">
@@ -93,8 +94,8 @@ internal sealed class ExactJson<T>
 
         foreach (var member in type.Properties.Where(member => JsonMembers.IsMarked(type, member)))
         {
-            // Only fields need this check. A property is stored even if it has an attribute such as [IgnoreDataMember],
-            // so the normal serialization, which runs before this one, has already read it.
+            // Only fields need this check. A property is written even if it has an attribute such as
+            // [IgnoreDataMember], so the normal serialization, which runs before this one, has already read it.
             if (member is { Get: { } get, AttributeProvider: not PropertyInfo })
             {
                 member.Get = owner => RefuseLazySequence(get(owner));
@@ -134,7 +135,22 @@ internal sealed class ExactJson<T>
         T value, bool isMember, string? parameter, ChangedValuePolicy? policy)
     {
         var writer = (isMember ? _memberWriter : _valueWriter).Value;
-        var recording = JsonRecording.Of(value, writer, isCopy: false);
+        var recording = new JsonRecording(isCopy: false);
+        try
+        {
+            recording.Record(value, writer);
+        }
+        catch (Exception e) when (parameter is not null
+            && e is not (OutOfMemoryException or OperationCanceledException))
+        {
+            var member = MemberRead.Describe(recording.Current);
+            throw Refusal($"{member} cannot be written. {JsonRemedies.Unwritable} {e.Message}", parameter, e);
+        }
+
+        if (parameter is not null && recording.StoredDespiteMark is { } marked)
+        {
+            throw Refusal($"{MemberRead.Describe(marked)} {JsonRemedies.Marked}", parameter);
+        }
 
         // The public fields could not be removed from the recorded JSON, so serialize again without them. Serialize a
         // deserialized copy if possible, because a sequence in the original value may be enumerable only once.
@@ -148,18 +164,18 @@ internal sealed class ExactJson<T>
             () => Read(recording.Plain) is { } read ? JsonRecording.Of(read, writer, isCopy: true) : null);
         var json = copy is not null && recording.HasFieldsOf(copy) ? recording.Plain : recording.Whole;
         var isChecked = parameter is not null && _isChecked && value is not null;
-        var loss = isChecked ? FindLoss(recording, json, writer, policy) : null;
-        return loss is not null
-            ? throw new ArgumentException(
-                $"A value of type {typeof(T)} would not be read back as it is, so it was not stored: {loss}", parameter)
-            : (json, recording);
+        var loss = isChecked ? FindLoss(recording, json, writer, policy ?? ChangedValuePolicy.Default) : null;
+        return loss is null ? (json, recording) : throw Refusal(loss, parameter);
     }
+
+    private static ArgumentException Refusal(string reason, string? parameter, Exception? cause = null) =>
+        new($"A value of type {typeof(T)} was not stored: {reason}", parameter, cause);
 
     /// <summary>Deserializes a copy of the value. Returns null unless the copy serializes to the same JSON.</summary>
     private object? FindEqualCopy(JsonRecording value, JsonTypeInfo<T> writer) => JsonContracts.Try<object>(() =>
         Read(value.Whole) is { } copy && value.IsSameAs(JsonRecording.Of(copy, writer, isCopy: true)) ? copy : null);
 
-    private string? FindLoss(JsonRecording value, byte[] json, JsonTypeInfo<T> writer, ChangedValuePolicy? policy)
+    private string? FindLoss(JsonRecording value, byte[] json, JsonTypeInfo<T> writer, ChangedValuePolicy policy)
     {
         try
         {
@@ -170,29 +186,39 @@ internal sealed class ExactJson<T>
             }
 
             JsonRecording? last = null;
-            var loss = JsonCheck.FindLoss(value, () => JsonContracts.Try(RecordCopy));
-            if (loss is null && policy is { IsEnabled: true })
+            var loss = JsonCheck.FindLoss(
+                value, () => last = JsonContracts.Try(() => JsonRecording.Of(copy, writer, isCopy: true)));
+            if (loss is null && policy.IsEnabled)
             {
-                // If a getter throws on the deserialized copy but not on the original, there is no way to tell which
-                // member changed. Report the JSON root, "$", as changed.
-                var recorded = last ?? JsonContracts.Try(RecordCopy);
-                var changed = recorded is null
-                    ? ["$"]
-                    : JsonContracts.Try(() => ChangedMembers.Find(value, recorded, RecordCopy));
-                var refused = policy.Apply(typeof(T), changed ?? []);
-                loss = refused is null ? null : $"{refused} {JsonCheck.Changed}";
+                ChangedMember[]? changes = JsonContracts.Try(() => last ?? RecordCopy(null)) is { } recorded
+                    ? JsonContracts.Try(() => ChangedMembers.Find(value, recorded, RecordCopy, policy))
+                    : [new("$", $"it {JsonRemedies.Changed}")];
+                loss = policy.Apply(typeof(T), changes ?? []);
             }
 
-            return loss is null ? null : failure ?? loss;
+            return loss is null ? null : failure is null ? loss : $"{loss} {failure}";
 
-            JsonRecording RecordCopy() => last = JsonRecording.Of(copy, writer, isCopy: true);
+            JsonRecording RecordCopy(Action<WrittenObject>? onObject) =>
+                JsonRecording.OfDamagedCopy(copy, writer, onObject);
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
             // Any exception means that the value does not survive a round trip, even one thrown by the type's own
             // constructor or setters.
-            return e.Message;
+            return e is NotSupportedException && value.AbstractProblem is { } problem ? problem : Explain(e, value);
         }
+    }
+
+    /// <summary>Describes a failure to deserialize, with the member if the serializer gives its path.</summary>
+    private string Explain(Exception failure, JsonRecording value)
+    {
+        var path = (failure as JsonException)?.Path;
+        var read = value.Reads.Where(read => path?.EndsWith($".{read.Member.Name}", StringComparison.Ordinal) is true)
+            .MaxBy(read => read.Path == path);
+        var subject = path is null ? "it" : $"{read?.Declaration ?? "the value"} at {path}";
+        var isUnion = _unions.Keys.Any(union => failure.Message.Contains($"'{union}'", StringComparison.Ordinal));
+        return $"{subject} cannot be read back. {(isUnion ? JsonRemedies.Union : JsonRemedies.Unreadable)} "
+            + failure.Message;
     }
 
     /// <summary>

@@ -14,6 +14,10 @@ internal static class JsonMembers
 {
     private static readonly ConditionalWeakTable<Type, FieldInfo[]> DataFields = [];
     private static readonly ConditionalWeakTable<Type, FieldInfo[]> PrivateFields = [];
+    private static readonly ConditionalWeakTable<JsonTypeInfo, MemberInfo[]> IgnoredMembersOf = [];
+
+    /// <summary>Whether reflection finds private fields. Native AOT keeps no metadata for them.</summary>
+    public static bool SeesPrivateFields => RuntimeFeature.IsDynamicCodeSupported;
 
     /// <summary>
     /// Returns the members, such as public fields, that this library adds to a type's JSON. These are the members that
@@ -41,6 +45,43 @@ internal static class JsonMembers
     public static bool IsMarked(JsonTypeInfo type, JsonPropertyInfo member) =>
         DeclarationOf(type, member) is { } declared && IsMarked(declared);
 
+    /// <summary>
+    /// Whether the member is marked as not serialized only for other serializers, and <c>[JsonInclude]</c> does not
+    /// confirm that this one should store it.
+    /// </summary>
+    public static bool IsMarkedForOthers(JsonTypeInfo type, JsonPropertyInfo member) =>
+        DeclarationOf(type, member) is { } declared && !declared.IsDefined(typeof(JsonIncludeAttribute), inherit: false)
+        && DeclaredBy(declared.DeclaringType).Where(one => one.Name == $"<{declared.Name}>k__BackingField")
+            .Append(declared).Any(one => one.GetCustomAttributes(inherit: false).Any(IsMarkOfOthers));
+
+    /// <summary>
+    /// The fields and properties that are marked as not serialized, the fields behind such properties, and the
+    /// properties that are declared as <c>object</c>.
+    /// </summary>
+    public static MemberInfo[] IgnoredBy(JsonTypeInfo type) => IgnoredMembersOf.GetValue(type, _ =>
+        [.. DeclaredBy(type.Type).Where(one => one is PropertyInfo property
+            ? property.PropertyType == typeof(object) || IsIgnored(type, property)
+            : one is FieldInfo && IsMarked(type.Type, one.Name))]);
+
+    public static string NameOf(JsonTypeInfo type, JsonPropertyInfo member) =>
+        DeclarationOf(type, member)?.Name ?? member.Name;
+
+    /// <summary>Whether the compiler wrote the property's getter, which then only returns a field.</summary>
+    public static bool IsAutomatic(PropertyInfo property) =>
+        property.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) is true;
+
+    /// <summary>Whether the type is declared <c>closed</c>. Runtimes before .NET 11 lack the attribute.</summary>
+    public static bool IsClosed(Type type) =>
+        type.CustomAttributes.Any(mark => mark.AttributeType.Name is "IsClosedTypeAttribute");
+
+    /// <summary>Whether the type is a C# union. Runtimes before .NET 11 lack this kind of contract.</summary>
+    public static bool IsUnion(JsonTypeInfo type) => $"{type.Kind}" is "Union";
+
+    /// <summary>Whether the value is an F# option that holds null, which has the same JSON as an empty one.</summary>
+    public static bool IsSomeNull(Type declared, object? value) => value is not null && declared.IsGenericType
+        && declared.Name is "FSharpOption`1" && DataFieldsOf(declared) is [var content]
+        && content.GetValue(value) is null;
+
     public static JsonRisk RiskOf(JsonTypeInfo type, JsonPropertyInfo member, bool isAdded) =>
         member.Set is null && !isAdded && !HoldsState(type, member) ? JsonRisk.Computed
         : HasStack(member.PropertyType) ? JsonRisk.Order
@@ -49,8 +90,20 @@ internal static class JsonMembers
             : JsonRisk.None;
 
     public static bool HasStack(Type? type) => typeof(IEnumerable).IsAssignableFrom(type)
-        && (type.Name is "Stack`1" or "ConcurrentStack`1" or "ImmutableStack`1" or "IImmutableStack`1"
-            || HasStack(type.GetElementType()) || type.GenericTypeArguments.Any(HasStack));
+        && (IsStack(type) || HasStack(type.GetElementType()) || type.GenericTypeArguments.Any(HasStack));
+
+    public static bool IsStack(Type? type) => type is not null
+        && (type.Name is "Stack`1" or "ConcurrentStack`1" or "ImmutableStack`1" or "IImmutableStack`1" or "Stack"
+            || IsStack(type.BaseType));
+
+    public static bool IsSorted(Type? type) => type is not null
+        && (type.Name is "SortedSet`1" or "SortedDictionary`2" or "SortedList`2" or "ImmutableSortedSet`1"
+            or "ImmutableSortedDictionary`2" || IsSorted(type.BaseType));
+
+    /// <summary>The fields behind the public data that an application's collection has besides its items.</summary>
+    public static IEnumerable<FieldInfo> OwnDataOf(Type collection) => DataFieldsOf(collection)
+        .Except(PrivateFieldsOf(collection))
+        .Where(field => field.DeclaringType?.Namespace?.Split('.')[0] is not ("System" or "Microsoft"));
 
     /// <summary>
     /// Whether the type is a delegate, token, task, lock, timer or handle. Such objects are not data, and have no
@@ -74,10 +127,14 @@ internal static class JsonMembers
         ? RuntimeHelpers.GetUninitializedObject(type)
         : null;
 
+    /// <summary>The name without the prefix of a private field or the decoration of a backing field.</summary>
+    public static string? Stem(string? name) =>
+        (name is ['m', '_', .. var rest] ? rest : name)?.TrimStart('<', '_').Split('>')[0];
+
     /// <summary>Guesses whether a get-only property returns stored state rather than a computed value. Returns true if
     /// any of these holds:
     /// <list type="bullet">
-    /// <item>The declaring type has a field whose name matches the property's.</item>
+    /// <item>The property is automatic, or the declaring type has a field whose name matches its own.</item>
     /// <item>The property has a reference type, and there is a private field of that type.</item>
     /// <item>There is a private value-type field, and deserialization sets no member at all.</item>
     /// <item>The fields cannot be inspected: the type is abstract or an interface, or the property returns an object
@@ -86,11 +143,13 @@ internal static class JsonMembers
     /// </summary>
     private static bool HoldsState(JsonTypeInfo type, JsonPropertyInfo property)
     {
-        var name = DeclarationOf(type, property)?.Name;
+        var declared = DeclarationOf(type, property);
+        var name = declared?.Name;
         var shown = property.PropertyType;
         var isObject = !shown.IsValueType && shown != typeof(string) && shown != typeof(object);
         var setsNothing = type.CreateObject is not null && type.Properties.All(one => one.Set is null);
-        return type.Type.IsAbstract || (isObject && !RuntimeFeature.IsDynamicCodeSupported)
+        return type.Type.IsAbstract || (isObject && !SeesPrivateFields)
+            || (declared is PropertyInfo own && IsAutomatic(own))
             || DataFieldsOf(type.Type).Any(field => AreRelated(name, field.Name) || (!field.IsPublic
                 && field.Name[0] is not '<'
                 && (field.FieldType.IsValueType ? setsNothing : isObject && field.FieldType.IsAssignableTo(shown))));
@@ -115,9 +174,14 @@ internal static class JsonMembers
     /// often marks real data that XML cannot represent.
     /// </summary>
     private static bool IsMarked(MemberInfo member) => member.GetCustomAttributes(inherit: false).Any(mark =>
-        mark is JsonIgnoreAttribute own ? own.Condition is JsonIgnoreCondition.Always
-        : mark is NonSerializedAttribute || mark.GetType().Name
-            is "IgnoreDataMemberAttribute" or "JsonIgnoreAttribute");
+        mark is JsonIgnoreAttribute { Condition: JsonIgnoreCondition.Always } || IsMarkOfOthers(mark));
+
+    private static bool IsMarkOfOthers(object mark) => mark is not JsonIgnoreAttribute
+        && (mark is NonSerializedAttribute
+            || mark.GetType().Name is "IgnoreDataMemberAttribute" or "JsonIgnoreAttribute");
+
+    private static bool IsIgnored(JsonTypeInfo type, PropertyInfo member) => IsMarked(member)
+        && !type.Properties.Any(written => written.Get is not null && NameOf(type, written) == member.Name);
 
     /// <summary>
     /// Whether two names match as a property and its backing field do: <c>Name</c> matches <c>_name</c>, <c>m_name</c>
@@ -125,9 +189,6 @@ internal static class JsonMembers
     /// </summary>
     private static bool AreRelated(string? one, string other) =>
         string.Equals(Stem(one), Stem(other), StringComparison.OrdinalIgnoreCase);
-
-    private static string? Stem(string? name) =>
-        (name is ['m', '_', .. var rest] ? rest : name)?.TrimStart('<', '_').Split('>')[0];
 
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Without metadata, the value is accepted.")]
     private static IEnumerable<MemberInfo> DeclaredBy(Type? type) => type is null ? [] : type

@@ -150,7 +150,7 @@ internal sealed partial class JsonRecording
         Raise(name, isWritten ? JsonRisk.None : JsonRisk.Computed);
         if (!isWritten)
         {
-            OmittedFields.Add(name);
+            Current?.IsOmitted = true;
         }
         else if (_fieldDepth is 0 && _output is not null)
         {
@@ -169,6 +169,8 @@ internal sealed partial class JsonRecording
     {
         var depth = _open.Count;
         var noteCount = Notes.Count;
+        var objectCount = Objects.Count;
+        var marked = StoredDespiteMark;
         var isNested = _fieldDepth > 0;
         _fieldDepth++;
         var isRepeated = _isRepeated;
@@ -194,7 +196,8 @@ internal sealed partial class JsonRecording
             if (type is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: true, CreateObject: null }
                 and { PolymorphismOptions: null })
             {
-                throw new JsonException("JSON cannot create its type.");
+                throw new JsonException(
+                    $"JSON cannot create its type. {JsonRemedies.Derived(value.GetType(), type.Type)}");
             }
 
             _field = Serialize(value, type);
@@ -208,6 +211,8 @@ internal sealed partial class JsonRecording
         {
             _open.RemoveRange(depth, _open.Count - depth);
             Notes.RemoveRange(noteCount, Notes.Count - noteCount);
+            Objects.RemoveRange(objectCount, Objects.Count - objectCount);
+            StoredDespiteMark = marked;
 
             // Record that the field cannot be stored, unless it is only a reference to a parent object, which is not
             // part of the value. An object counts as a parent if one of its collections contains an object that

@@ -8,7 +8,7 @@ namespace Kvorum.Client;
 /// <remarks>
 /// A value consists of its public properties and fields, except those marked <c>[JsonIgnore]</c> and the fields
 /// marked <c>[NonSerialized]</c> or <c>[IgnoreDataMember]</c>. Each value is serialized once and then deserialized as a
-/// check. It is refused if the round trip loses data.
+/// check. It is refused if it comes back changed, or if it has a property that only other serializers would ignore.
 /// </remarks>
 public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
     where TValue : notnull
@@ -34,7 +34,7 @@ public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
     internal ExactJson<TValue> Json { get; }
 
     /// <exception cref="ArgumentException">
-    /// The value would not survive a round trip. The message says which part.
+    /// The value would not survive a round trip. The message names the member and the remedy.
     /// </exception>
     public Bytes Serialize(TValue value) => Json.Write(value);
 

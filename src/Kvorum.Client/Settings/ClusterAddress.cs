@@ -7,7 +7,10 @@ namespace Kvorum.Client;
 internal static class ClusterAddress
 {
     public static readonly string[] Keys =
-        ["Endpoints", "User", "Password", "Tls", "CaCert", "Cert", "Key", "Timeout", "PingInterval"];
+    [
+        "Endpoints", "User", "Password", "Tls", "CaCert", "Cert", "Key", "Timeout", "PingInterval",
+        "RefusesChangedValues",
+    ];
 
     /// <summary>
     /// Parses the text as a list of endpoints if possible, and otherwise as a connection string. The list is tried

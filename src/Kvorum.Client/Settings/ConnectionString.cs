@@ -64,6 +64,7 @@ internal sealed class ConnectionString
         {
             Timeout = values.ReadDuration("Timeout", TimeSpan.FromMilliseconds(1)) ?? options.Timeout,
             PingInterval = values.ReadDuration("PingInterval", TimeSpan.FromSeconds(1)) ?? options.PingInterval,
+            RefusesChangedValues = values.ReadSwitch("RefusesChangedValues") ?? options.RefusesChangedValues,
         };
         options.Validate();
         return options;
@@ -108,12 +109,7 @@ internal sealed class ConnectionString
         var certificate = FindQuotable("Cert", isPath: true);
         var key = FindQuotable("Key", isPath: true);
         var hasFiles = (authority ?? certificate ?? key) is not null;
-        var isOn = hasFiles;
-        if (FindQuotable("Tls") is { } text && !bool.TryParse(text, out isOn))
-        {
-            throw new ArgumentException($"Tls: expected true or false, found '{text}'.");
-        }
-
+        var isOn = ReadSwitch("Tls") ?? hasFiles;
         if (hasFiles && !isOn)
         {
             throw new ArgumentException("Tls: expected true with CaCert, Cert or Key, found false.");
@@ -126,6 +122,10 @@ internal sealed class ConnectionString
 
         return isOn ? KvorumTls.Read(("CaCert", authority), ("Cert", certificate), ("Key", key)) : null;
     }
+
+    private bool? ReadSwitch(string key) => FindQuotable(key) is not { } text ? null
+        : bool.TryParse(text, out var isOn) ? isOn
+        : throw new ArgumentException($"{key}: expected true or false, found '{text}'.");
 
     private TimeSpan? ReadDuration(string key, TimeSpan min)
     {

@@ -50,12 +50,12 @@ public sealed record KvorumClientOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>
-    /// If true, a collection throws <see cref="ArgumentException"/> when it finds that a member of a value would
-    /// change after being serialized and deserialized. If false (the default), a change in a computed or settable
-    /// property is allowed, and one warning is logged per type and member. The check misses some changes, such as
-    /// those of state that no property shows, and does not apply to a custom serializer.
+    /// If true (the default), a collection throws <see cref="ArgumentException"/> when a member of a value would
+    /// change after being serialized and deserialized. If false, a change in a computed or settable property is
+    /// allowed, and one warning is logged per type and member. The check cannot see state that no property shows, and
+    /// does not apply to a custom serializer.
     /// </summary>
-    public bool RefusesChangedValues { get; init; }
+    public bool RefusesChangedValues { get; init; } = true;
 
     /// <summary>
     /// The placeholder URL of an embedded node. Names in the domain "invalid" never resolve (RFC 6761).
@@ -122,8 +122,9 @@ public sealed record KvorumClientOptions
     /// </summary>
     /// <remarks>
     /// The other keys are <c>Cert</c> and <c>Key</c> (PEM files, like <c>CaCert</c>), <c>Tls=true</c> to trust the
-    /// system's CAs, <c>Timeout</c> and <c>PingInterval</c> (<c>500ms</c>, <c>5s</c> or <c>00:00:05</c>). Any TLS
-    /// setting requires HTTPS. Keys ignore case, and values are quoted as in ADO.NET.
+    /// system's CAs, <c>Timeout</c> and <c>PingInterval</c> (<c>500ms</c>, <c>5s</c> or <c>00:00:05</c>), and
+    /// <c>RefusesChangedValues</c>. Any TLS setting requires HTTPS. Keys ignore case, and values are quoted as in
+    /// ADO.NET.
     /// </remarks>
     /// <exception cref="ArgumentException">A key or value is wrong; the message names the key.</exception>
     public static KvorumClientOptions Parse(string connectionString)

@@ -56,8 +56,8 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         Kvorum = new GatedKvorum(
             () => _server?.Context.Gate ?? throw new NodeNotStartedException(key.Length > 0 ? key : "of this program"))
         {
-            ChangedValues = new(
-                services.GetRequiredService<ILoggerFactory>().CreateLogger("Kvorum.Client"), refuses: false),
+            ChangedValues = new(() => new(
+                services.GetRequiredService<ILoggerFactory>().CreateLogger("Kvorum.Client"), RefusesChangedValues())),
         };
         _opening = new(() => Task.Run(OpenAsync, _abandon.Token));
         ClientOptions = InProcessListener.ClientOptions(ConnectAsync) with
@@ -69,7 +69,10 @@ internal sealed class EmbeddedNode : IAsyncDisposable
 
     public GatedKvorum Kvorum { get; }
 
-    public KvorumClientOptions ClientOptions { get; }
+    public KvorumClientOptions ClientOptions
+    {
+        get => field with { RefusesChangedValues = RefusesChangedValues() };
+    }
 
     /// <summary>Whether an in-process client has ever connected, or tried to.</summary>
     public bool HasClient => _hasClient;
@@ -198,6 +201,18 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         return !isTool && DefaultDirectory.FindRefusal(options, settings, _environment) is { } refusal
             ? throw new OptionsValidationException(_key, typeof(KvorumOptions), [refusal])
             : settings;
+    }
+
+    private bool RefusesChangedValues()
+    {
+        try
+        {
+            return ToolHost.IsBuild || _options.Get(_key).RefusesChangedValues;
+        }
+        catch (OptionsValidationException)
+        {
+            return true; // The node's start reports the wrong option.
+        }
     }
 
     /// <summary>

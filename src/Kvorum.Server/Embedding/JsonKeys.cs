@@ -13,8 +13,7 @@ namespace Kvorum.Server;
 /// <remarks>
 /// Each method has two overloads. One takes source-generated metadata, which trimmed applications need. The other uses
 /// reflection with <see cref="JsonSerializerOptions.Web"/>. A value that would not survive the round trip through JSON
-/// is rejected with an <see cref="ArgumentException"/>. If only a computed or settable property would differ, the value
-/// is written and a warning is logged.
+/// is rejected with an <see cref="ArgumentException"/>; see <see cref="KvorumOptions.RefusesChangedValues"/>.
 /// </remarks>
 public static class JsonKeys
 {
@@ -99,5 +98,5 @@ public static class JsonKeys
     private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)JsonSerializerOptions.Web.GetTypeInfo(typeof(T));
 
     private static byte[] Serialize<T>(IKvorum kvorum, T value, JsonTypeInfo<T> type) =>
-        ExactJson<T>.Of(type).Write(value, (kvorum as GatedKvorum)?.ChangedValues);
+        ExactJson<T>.Of(type).Write(value, (kvorum as GatedKvorum)?.ChangedValues?.Value);
 }

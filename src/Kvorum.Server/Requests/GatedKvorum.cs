@@ -19,8 +19,8 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
     /// <summary>The timeout for calls that do not take a timeout parameter.</summary>
     public TimeSpan RequestTimeout => gate().Timeout;
 
-    /// <summary>Logs values that would change in a round trip through JSON; null except in an embedded node.</summary>
-    public Client.ChangedValuePolicy? ChangedValues { get; init; }
+    /// <summary>Handles values that would change in a JSON round trip; null except in an embedded node.</summary>
+    public Lazy<Client.ChangedValuePolicy>? ChangedValues { get; init; }
 
     private IKvorum Running => gate().RunningNode;
 

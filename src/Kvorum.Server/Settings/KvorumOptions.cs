@@ -187,6 +187,12 @@ public sealed class KvorumOptions
     /// </summary>
     public bool AllowInsecure { get; set; }
 
+    /// <summary>
+    /// Whether the JSON calls of <see cref="Node.IKvorum"/> and the node's own client refuse a value that would come
+    /// back changed, as <see cref="Client.KvorumClientOptions.RefusesChangedValues"/> describes. Default: true.
+    /// </summary>
+    public bool RefusesChangedValues { get; set; } = true;
+
     /// <inheritdoc cref="ServerOptions.HasStableLeadership"/>
     internal bool HasStableLeadership { get; set; }
 
