@@ -168,8 +168,9 @@ step_web() {
 step_browser() {
   need_node
   need chromium type chromium
-  local sample=(browser/{late,plain,oncall,tours})
-  if ((seed % 2)); then sample=(browser/{data,auth,learn}); fi
+  local samples=("late plain oncall tours" "data auth learn" "editing accounts truth" "controls manual secured") sample
+  read -ra sample <<< "${samples[seed % 4]}"
+  sample=("${sample[@]/#/browser/}")
   if is_long; then sample=(); fi
   cd web
   KVORUM_PROGRAM=$kvorum run_vitest --config vitest.browser.config.ts --outputFile="$RESULTS/browser.xml" "${sample[@]}"
