@@ -143,7 +143,7 @@ public sealed class NestedNameTests(ClusterFixture nodes)
 
     private Task<long> KeyCountAsync() => _client.CountAsync(KeyRange.Prefix($"{_name}/"));
 
-    private Task PutAsync(IEnumerable<string> keys) => Task.WhenAll(keys.Chunk(ItemKeys.AppendMax)
+    private Task<TransactionResult[]> PutAsync(IEnumerable<string> keys) => Task.WhenAll(keys.Chunk(ItemKeys.AppendMax)
         .Select(chunk => _client.CommitAsync(new Transaction().Then([.. chunk.Select(key => Step.Put(key, "9"))]))));
 
     /// <summary>Stores one of everything under the name, with names that sort before, among and after ids.</summary>

@@ -92,7 +92,7 @@ public sealed class WorkerTests(ClusterFixture nodes) : IDisposable
             _runs.Enqueue((item.Value, item.Attempt));
             await Task.WhenAny(Task.Delay(Timeout.Infinite, cancel));
             (item.Value == 2 ? cancel : default).ThrowIfCancellationRequested();
-            await (item.Value == 3 ? item.CompleteAsync() : Task.CompletedTask);
+            await (item.Value == 3 ? item.CompleteAsync(CancellationToken.None) : Task.CompletedTask);
         }
     }
 

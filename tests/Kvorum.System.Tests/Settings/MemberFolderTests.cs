@@ -1,6 +1,5 @@
 using Kvorum.Commands.Backup;
 using Kvorum.Commands.Serve;
-using Kvorum.Node;
 using Kvorum.Server;
 using Microsoft.Extensions.Logging.Abstractions;
 
