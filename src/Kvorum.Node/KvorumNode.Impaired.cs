@@ -20,10 +20,7 @@ public sealed partial class KvorumNode
             return null;
         }
 
-        var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp())
-        {
-            HasShortTimeout = IsShort(timeout),
-        };
+        var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp(), IsShort(timeout));
         return _relay.TryAdd(renewal, pending, isProposed: false) ? Cancellable.WaitAsync(pending, cancel) : null;
     }
 

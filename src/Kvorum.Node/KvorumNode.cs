@@ -93,9 +93,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             return IsOutdated ? ReadOnceCurrentAsync() : Task.FromResult(ReadLocally(query));
         }
 
-        return ReadAsync(
-            new PendingRead(query, DeadlineTick(timeout), _time.GetTimestamp()) { HasShortTimeout = IsShort(timeout) },
-            cancel);
+        return ReadAsync(new PendingRead(query, DeadlineTick(timeout), _time.GetTimestamp(), IsShort(timeout)), cancel);
 
         async Task<RangeResult> ReadOnceCurrentAsync()
         {
@@ -330,11 +328,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     private bool IsShort(TimeSpan timeout) => timeout < _options.FairTimeoutMin;
 
-    private long DeadlineTick(TimeSpan timeout)
-    {
-        var now = _running?.Replica.Now ?? _repair?.Now ?? 0;
-        return now + _clock.Due + 1 + Math.Max(1, timeout.Ticks / _options.TickInterval.Ticks);
-    }
+    private long DeadlineTick(TimeSpan timeout) =>
+        (_running?.Replica.Now ?? _repair?.Now ?? 0) + _clock.Due + 1 + _options.TicksOf(timeout);
 
     private async Task TransferBeforeStopAsync(TimeSpan max)
     {

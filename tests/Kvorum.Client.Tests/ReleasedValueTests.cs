@@ -35,7 +35,7 @@ public sealed class ReleasedValueTests
     public void The_bytes_of_every_release_are_read_and_found_as_members()
     {
         var recorded = ReleasedValues.Read();
-        Assert.Equal(ReleasedBuild.All[2..], recorded.Select(row => row.Release).Distinct()); // 0.3 brought JSON values.
+        Assert.Equal(ReleasedBuild.All[2..], recorded.Select(row => row.Release).Distinct()); // JSON came with 0.3.
         var byCase = recorded.ToLookup(row => row.Case);
         InEachSetting((setting, options) =>
         {

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -28,7 +29,7 @@ internal sealed class ChangedValuePolicy(ILogger logger, bool refuses)
     public bool IsEnabled => refuses || logger.IsEnabled(LogLevel.Warning);
 
     /// <summary>Whether reflection finds private fields. Native AOT keeps no metadata for them.</summary>
-    public bool SeesPrivateFields { get; init; } = JsonMembers.SeesPrivateFields;
+    public bool SeesPrivateFields { get; init; } = RuntimeFeature.IsDynamicCodeSupported;
 
     /// <returns>If the value must be refused, the problem of the first change; otherwise null.</returns>
     public string? Apply(Type type, ChangedMember[] changes)

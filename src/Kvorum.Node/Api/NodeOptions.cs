@@ -5,6 +5,8 @@ namespace Kvorum.Node;
 /// <summary>Options of a node. <see cref="KvorumNode"/> validates them, and they cannot change afterwards.</summary>
 public sealed record NodeOptions
 {
+    private static readonly TimeSpan DefaultFairTimeoutMin = TimeSpan.FromSeconds(1);
+
     /// <summary>The <see cref="LeaderPriority"/> of a node that sets none.</summary>
     public const int LeaderPriorityDefault = 1;
 
@@ -250,8 +252,8 @@ public sealed record NodeOptions
     /// <summary>Replaces <see cref="ImpairmentDetector.LimitTicks"/> in tests and in the simulator.</summary>
     internal TimeSpan? ImpairedAfter { get; init; }
 
-    /// <summary>A request with a shorter timeout can fail on a healthy node, so its failure is not the node's.</summary>
-    internal TimeSpan FairTimeoutMin { get; init; } = TimeSpan.FromSeconds(1);
+    /// <summary>A request with a shorter timeout can fail on a healthy node, through its caller's fault.</summary>
+    internal TimeSpan FairTimeoutMin { get; init; } = DefaultFairTimeoutMin;
 
     /// <summary>
     /// The most data that an in-memory engine should hold, because other nodes use the same machine. Only history

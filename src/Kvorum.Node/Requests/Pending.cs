@@ -9,7 +9,8 @@ namespace Kvorum.Node;
 /// runs many of them in one work item.
 /// </remarks>
 /// <param name="askedAt">The timestamp of submission, for latency metrics; 0 to skip them.</param>
-internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : TaskCompletionSource<CommandResult>
+internal sealed class PendingProposal(long deadlineTick, long askedAt = 0, bool hasShortTimeout = false)
+    : TaskCompletionSource<CommandResult>
 {
     /// <summary>The tick at which the proposal times out.</summary>
     public long DeadlineTick { get; } = deadlineTick;
@@ -17,7 +18,7 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
     public long AskedAt { get; } = askedAt;
 
     /// <summary>Whether the caller's timeout is below <c>NodeOptions.FairTimeoutMin</c>.</summary>
-    public bool HasShortTimeout { get; init; }
+    public bool HasShortTimeout { get; } = hasShortTimeout;
 
     /// <summary>
     /// The command, kept only if it may be a retry. If the first attempt's result was too large for the session to
@@ -40,7 +41,7 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
 
 /// <summary>A caller that waits for a linearizable read.</summary>
 /// <param name="askedAt">The timestamp of submission, for latency metrics; 0 to skip them.</param>
-internal sealed class PendingRead(RangeQuery query, long deadlineTick, long askedAt = 0)
+internal sealed class PendingRead(RangeQuery query, long deadlineTick, long askedAt = 0, bool hasShortTimeout = false)
     : TaskCompletionSource<RangeResult>
 {
     public RangeQuery Query { get; } = query;
@@ -53,14 +54,10 @@ internal sealed class PendingRead(RangeQuery query, long deadlineTick, long aske
     public long AskedAt { get; } = askedAt;
 
     /// <summary>Whether the caller's timeout is below <c>NodeOptions.FairTimeoutMin</c>.</summary>
-    public bool HasShortTimeout { get; init; }
+    public bool HasShortTimeout { get; } = hasShortTimeout;
 
     public static PendingRead Confirmation(long deadlineTick, bool hasShortTimeout = false) =>
-        new(new RangeQuery(new byte[] { 0 }, default), deadlineTick)
-        {
-            IsConfirmation = true,
-            HasShortTimeout = hasShortTimeout,
-        };
+        new(new(new byte[] { 0 }, default), deadlineTick, askedAt: 0, hasShortTimeout) { IsConfirmation = true };
 
     public long DeadlineTick { get; } = deadlineTick;
 }

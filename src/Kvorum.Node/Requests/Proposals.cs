@@ -70,11 +70,10 @@ internal sealed class Proposals(
             _isTimed = true;
         }
 
-        var waiter = new PendingProposal(deadlineTick, askedAt)
+        var waiter = new PendingProposal(deadlineTick, askedAt, hasShortTimeout)
         {
             Retryable = mayRereadRows && command.Session is not null && CommandCost.NeedsView(command) ? command : null,
             Timeline = timeline,
-            HasShortTimeout = hasShortTimeout,
         };
         try
         {

@@ -8,6 +8,12 @@ namespace Kvorum.Server;
 /// </summary>
 internal readonly struct Credentials(string? header, string? commonName)
 {
+    /// <summary>
+    /// The gateway's prefix for the dashboard of a user who is named by a client certificate. Under etcd's prefixes a
+    /// certificate names no user, and a proxy that has a certificate and forwards only those may rely on that.
+    /// </summary>
+    public const string DashboardPrefix = "/dashboard/v3/";
+
     public const int LengthMax = 4_096;
 
     private const string BasicPrefix = "Basic ";
@@ -71,7 +77,7 @@ internal readonly struct Credentials(string? header, string? commonName)
     /// when another site's page opens a WebSocket.
     /// </summary>
     private static bool IsFromOwnDashboard(HttpRequest request) =>
-        request.Path.Value.AsSpan().StartsWith(EtcdPaths.DashboardPrefix, StringComparison.Ordinal)
+        request.Path.Value.AsSpan().StartsWith(DashboardPrefix, StringComparison.Ordinal)
         && request.Headers["Sec-Fetch-Site"] is ["same-origin"];
 
     /// <summary>

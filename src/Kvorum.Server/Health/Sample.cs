@@ -3,7 +3,7 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>A node's state and counters at one moment.</summary>
-/// <param name="Failures">Writes and linearizable reads that have failed so far through no fault of their callers.</param>
+/// <param name="Failures">Writes and linearizable reads that have failed so far, despite a fair timeout.</param>
 /// <param name="Refusals">Connections and requests refused so far, by <see cref="LoadResource"/>.</param>
 /// <param name="RoundTripsMs">
 /// The round-trip time to each peer, by name, as last measured while this node was leader.

@@ -11,13 +11,7 @@ internal static class EtcdPaths
     /// </summary>
     public const string OwnQuery = "?kvorum";
 
-    /// <summary>
-    /// The gateway's prefix for the dashboard of a user who is named by a client certificate. Under etcd's prefixes a
-    /// certificate names no user, and a proxy that has a certificate and forwards only those may rely on that.
-    /// </summary>
-    public const string DashboardPrefix = "/dashboard/v3/";
-
-    public static readonly string[] GatewayPrefixes = ["/v3/", "/v3beta/", "/v3alpha/", DashboardPrefix];
+    public static readonly string[] GatewayPrefixes = ["/v3/", "/v3beta/", "/v3alpha/", Credentials.DashboardPrefix];
 
     /// <summary>
     /// Whether a path starts with one of the JSON gateway's prefixes, whether or not a method exists at that path.

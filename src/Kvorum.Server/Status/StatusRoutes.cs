@@ -69,7 +69,6 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
 
     private NodeReport Report(bool isForRoot, HttpRequest? request = null)
     {
-        var health = selfCheck();
         var status = context.Status;
         var followers = status.Members.Where(member => status.Role is NodeRole.Leader && member.Node != status.Node);
         return new NodeReport
@@ -135,7 +134,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             PeerRoundTripsMs = RoundTripsOf(status),
             AuthWarnings = AuthWarnings.Of(context, sources),
             TlsChecks = sources.TlsChecks(),
-            SelfCheck = isForRoot ? health : health with { Shortages = null },
+            SelfCheck = isForRoot ? selfCheck() : selfCheck() with { Shortages = null },
         };
     }
 

@@ -47,6 +47,8 @@ public sealed partial class FindingsPageTests
     public void The_thresholds_are_current() => AssertCurrent(
         Page, "Findings",
         $"one log sync in {Constant("SyncTimes.SlowOneIn")} takes over {Seconds("SyncTimes.SlowSeconds")} |",
+        $"a deadline below {Constant("NodeOptions.DefaultFairTimeoutMin")}, or",
+        $"or the limit is below {Size(ProcessMemory.HeapBytesMin / 3 * 4)} |",
         $"uses {Constant("DiskFindings.QuotaPercentMax")}% of the quota",
         $"| {Constant("LimitFindings.ConnectionsPercentMax")}% of the client connections",
         $"fewer than {Constant("LimitFindings.FreeInodesMin")} free inodes",

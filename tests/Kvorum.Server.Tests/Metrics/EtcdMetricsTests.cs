@@ -205,7 +205,7 @@ public sealed class EtcdMetricsTests
         var metrics = new Node.NodeMetrics();
         var completions = new Node.CompletionBatcher(null!, null!, TimeProvider.System, metrics); // As above.
 
-        completions.Fail(new Node.PendingProposal(0) { HasShortTimeout = isShort }, new Node.NoLeaderException());
+        completions.Fail(new Node.PendingProposal(0, askedAt: 0, isShort), new Node.NoLeaderException());
         completions.Fail(Node.PendingRead.Confirmation(0, isShort), new Node.ReadTimeoutException());
 
         Assert.Equal((1, 1, own), (metrics.ProposalsFailed, metrics.ReadsFailed, metrics.OwnFailures));

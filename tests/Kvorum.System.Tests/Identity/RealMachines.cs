@@ -91,7 +91,8 @@ internal sealed class RealMachines(ModelSetup setup) : IDisposable
         ];
         _processes[node]?.Dispose();
         _processes[node] = KvorumProcess.Start(
-            KvorumProcess.Binary, flags, new Dictionary<string, string> { [ServeSettings.StableLeadershipVariable] = "1" });
+            KvorumProcess.Binary, flags,
+            new Dictionary<string, string> { [ServeSettings.StableLeadershipVariable] = "1" });
     }
 
     private async Task ExpectAsync(World world)
