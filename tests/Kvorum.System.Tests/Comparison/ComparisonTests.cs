@@ -51,8 +51,7 @@ public sealed class ComparisonTests
             {
                 text = Describe(await comparison.RunAsync(isWhole ? int.MaxValue : SampleTrials, new(seed)));
                 shares = await comparison.RunCrowdsAsync();
-                text += string.Concat(
-                    shares.Where(one => one.IsWorse && !AcceptedDifference.Covers(one)).Select(one => $"{one}\n"));
+                text += string.Concat(shares.Where(one => one.IsWorse).Select(one => $"{one}\n"));
             }
             catch (ClusterStoryException e)
             {
@@ -72,8 +71,6 @@ public sealed class ComparisonTests
     {
         var calls = Enum.GetValues<OutcomeClass>().Select(kind => $"{comparison.CallsByClass[(int)kind]} {kind}");
         var accepted = comparison.Accepted.Select(difference => AcceptedDifference.Find(difference)?.Row ?? "")
-            .Concat(shares.Where(one => one.IsWorse && AcceptedDifference.Covers(one))
-                .Select(_ => AcceptedDifference.BehindBalancerRow))
             .CountBy(row => row);
         var crowds = shares.Where(one => one.Rounds.Any(round => round.New.Failed > 0));
         return $"Calls: {string.Join(", ", calls)}. Suspected differences: {comparison.Suspected}."

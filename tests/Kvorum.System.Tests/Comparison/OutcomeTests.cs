@@ -24,9 +24,9 @@ public sealed class OutcomeTests
     [Fact]
     public void No_accepted_difference_covers_a_wrong_result_a_library_or_a_healthy_cluster()
     {
-        string[] calls = ["Put", "LeaseGrant", "LocalRange", "Watch"];
+        string[] calls = ["Put", "LeaseGrant", "LocalRange", "Watch", "Snapshot"];
         var differences = (
-            from release in (string[])["0.6", "0.7"]
+            from release in (string[])["0.9"]
             from scene in Scene.All(new(1))
             from subject in Enum.GetValues<Subject>()
             from client in Enum.GetValues<ClientKind>()
@@ -47,30 +47,11 @@ public sealed class OutcomeTests
             d => d is { New.Class: OutcomeClass.Wrong } or { Subject: Subject.Library } or { Scene.IsHealthy: true });
     }
 
-    [Theory]
-    [InlineData("cold start", "GoWithOneAttempt", "LeaseGrant", 5, true)]
-    [InlineData("cold start", "GoWithOneAttempt", "LeaseGrant", 10, false)]
-    [InlineData("cold start", "GoWithOneAttempt", "Put", 5, false)]
-    [InlineData("cold start", "Go", "LeaseGrant", 5, false)]
-    [InlineData("lone survivor", "GoWithOneAttempt", "LeaseGrant", 5, false)]
-    public void In_an_outage_only_the_wait_of_a_single_attempt_may_delay_a_refusal(
-        string state, string client, string call, int seconds, bool isAccepted)
-    {
-        var difference = new Difference(
-            "0.7", Scene.All(new(1)).First(scene => !scene.IsEtcd && scene.State.Name == state), Subject.Server,
-            new(Enum.Parse<ClientKind>(client), Route.OneEndpoint, call, DeadlineSeconds: 0), Report.Call,
-            new(OutcomeClass.NoEffect, TimeSpan.FromMilliseconds(50), EndedInFault: true),
-            new(OutcomeClass.NoEffect, TimeSpan.FromSeconds(seconds), EndedInFault: true));
-
-        Assert.Equal(isAccepted, AcceptedDifference.Covers(difference));
-    }
-
     [Fact]
     public void Each_accepted_difference_has_its_row_in_the_upgrade_guide()
     {
-        var guide = Repository.Read("docs/guide/upgrades.md") + Repository.Read("docs/earlier-releases.md");
+        var guide = Repository.Read("docs/guide/upgrades.md");
 
         Assert.All(AcceptedDifference.All, accepted => Assert.Contains($"\n| {accepted.Row} |", guide));
-        Assert.Contains($"\n| {AcceptedDifference.BehindBalancerRow} |", guide);
     }
 }

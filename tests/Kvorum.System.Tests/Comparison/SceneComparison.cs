@@ -123,13 +123,13 @@ internal sealed class SceneComparison : IAsyncDisposable
                where subject is Subject.Server || crowd.Activity is Activity.Watching
                select new ShareDifference(_release, _scene, subject, crowd, Rounds: []),
         ];
-        while (shares.Any(one => one.Rounds is [] || (one.NeedsAnotherRound && !AcceptedDifference.Covers(one))))
+        while (shares.Any(one => one.Rounds is [] || one.NeedsAnotherRound))
         {
             shares = await AddRoundAsync(crowds, shares);
         }
 
         // Some clients must succeed on the new side, even if the old one fails completely and so shows no difference.
-        Assert.All(shares.Where(one => !AcceptedDifference.Covers(one)), one => Assert.True(
+        Assert.All(shares, one => Assert.True(
             Noise.IsInconclusive || one.Rounds.Any(round => round.New.Failed < round.New.Total), $"{one}"));
         return shares;
     }
