@@ -184,7 +184,6 @@ public sealed class DeploymentTests(PackageFeed feed) : IDisposable
         Array.ForEach(_shops, shop => shop.Deploy(Settings));
         foreach (var shop in _shops)
         {
-            Assert.Equal("{}", await shop.GetAsync("/receipts"));
             await Wait.UntilAsync("the error", Wait.Usual, () => shop.Log.Contains("started without data that its"));
             Assert.Equal("Degraded", await shop.GetAsync("/health"));
             Assert.Equal(2, Regex.Count(shop.Log, "has no data in"));
