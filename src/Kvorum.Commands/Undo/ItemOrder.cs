@@ -111,7 +111,8 @@ internal sealed partial class ItemOrder
     }
 
     public bool IsDisplaced(KeyValue then, KeyValue now) => CollectionOf(then, now) is { } collection
-        && _firstDisplaced.TryGetValue(collection, out var first) && ListPositionOf(then) >= first;
+        && _firstDisplaced.TryGetValue(collection, out var first) && ListPositionOf(then) >= first
+        && MovedItems.CanMove(now.Key);
 
     /// <returns>
     /// The key prefix of the item's list or queue. Null if the key is not an item or has a lease, because leased keys

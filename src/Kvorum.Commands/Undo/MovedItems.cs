@@ -22,6 +22,13 @@ internal static class MovedItems
 
     private const int ItemOverheadBytes = 256;
 
+    /// <summary>
+    /// False for a stamped queue item whose counter would wrap. Consumers take such items in key order, so a move would
+    /// put it before the earlier items of its batch, and it is in its place without one.
+    /// </summary>
+    public static bool CanMove(Bytes key) => ItemOrder.TakenKeyOf(key) is null || QueueId.StampOf(key.Span) is null
+        || !CounterOf(key.ToArray()).SequenceEqual("ff"u8);
+
     /// <returns>The same key for an item of etcd's queue, which another put moves.</returns>
     public static Bytes KeyAfterMove(Bytes key)
     {

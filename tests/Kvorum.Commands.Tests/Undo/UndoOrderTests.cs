@@ -47,6 +47,25 @@ public sealed class UndoOrderTests : IAsyncLifetime
         Assert.Equal(default, await UndoAsync(before));
     }
 
+    [Theory]
+    [InlineData("fe")]
+    [InlineData("ff")]
+    public async Task A_queue_comes_back_in_order_whatever_its_random_digits_are(string digits)
+    {
+        var batch = $"p/queue/items/{QueueId.Draw(1)[..^7]}{digits}00000";
+        var puts = new Transaction().Then([.. Numbers[..3].Select(i => Step.Put($"{batch}{i:x4}", $"{i}"))]);
+        var before = (await Client.CommitAsync(puts, Cancel)).Revision;
+        await Client.DeleteAsync($"{batch}0000", Cancel);
+
+        await UndoAsync(before);
+
+        var queue = new DistributedQueue<int>(Client, "p/queue");
+        foreach (var expected in Numbers[..3])
+        {
+            Assert.Equal(expected, await queue.DequeueAsync(Cancel));
+        }
+    }
+
     [Fact]
     public async Task Queues_of_both_kinds_get_their_consumed_items_back_in_front_and_other_keys_stay()
     {
