@@ -26,6 +26,16 @@ public sealed class ChangedValueTests
     }
 
     [Fact]
+    public void A_serializer_that_another_one_calls_has_its_own_way_back()
+    {
+        var wallet = new Wallet().Deposit(5);
+        var lenient = new JsonValueSerializer<Wallet> { RefusesChangedValues = false };
+
+        Assert.Throws<ArgumentException>(() => new JsonValueSerializer<Wallet>().Serialize(wallet));
+        Assert.Contains("balance", $"{lenient.Serialize(wallet)}");
+    }
+
+    [Fact]
     public void A_change_that_the_elements_of_the_JSON_do_not_show_is_reported()
     {
         var descending = Comparer<int>.Create((one, other) => other.CompareTo(one));

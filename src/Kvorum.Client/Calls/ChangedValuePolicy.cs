@@ -20,6 +20,8 @@ internal sealed class ChangedValuePolicy(ILogger logger, bool refuses)
     /// <summary>The policy for a value that is serialized without a client's or an embedded node's options.</summary>
     public static ChangedValuePolicy Default { get; } = new(NullLogger.Instance, refuses: true);
 
+    public static ChangedValuePolicy Lenient { get; } = new(NullLogger.Instance, refuses: false);
+
     public bool Refuses => refuses;
 
     /// <summary>

@@ -31,12 +31,18 @@ public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
         Json = ExactJson<TValue>.Of((JsonTypeInfo<TValue>)options.GetTypeInfo(typeof(TValue)));
     }
 
+    /// <summary>
+    /// Whether <see cref="Serialize"/> refuses a value that comes back changed, as when your own serializer calls it. A
+    /// collection that is given this serializer follows its client's option instead. Default: true.
+    /// </summary>
+    public bool RefusesChangedValues { get; init; } = true;
+
     internal ExactJson<TValue> Json { get; }
 
     /// <exception cref="ArgumentException">
     /// The value would not survive a round trip. The message names the member and the remedy.
     /// </exception>
-    public Bytes Serialize(TValue value) => Json.Write(value);
+    public Bytes Serialize(TValue value) => Json.Write(value, RefusesChangedValues ? null : ChangedValuePolicy.Lenient);
 
     public TValue Deserialize(Bytes bytes) =>
         Json.Read(bytes.Span) ?? throw new JsonException("Expected a value, found null.");
