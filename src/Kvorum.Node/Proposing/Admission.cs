@@ -168,8 +168,7 @@ internal sealed class Admission(
 
             if (left <= timeout / 4)
             {
-                Interlocked.Increment(ref metrics.ProposalsFailed);
-                Interlocked.Add(ref metrics.OwnFailures, timeout < options.FairTimeoutMin ? 0 : 1);
+                metrics.CountFailedProposal(timeout < options.FairTimeoutMin);
                 throw Overload(LoadResource.State, "the memory for the state and results");
             }
 

@@ -29,8 +29,7 @@ internal sealed class CompletionBatcher(
 
     public void Fail(PendingProposal waiter, Exception error)
     {
-        Interlocked.Increment(ref metrics.ProposalsFailed);
-        Interlocked.Add(ref metrics.OwnFailures, waiter.HasShortTimeout ? 0 : 1);
+        metrics.CountFailedProposal(waiter.HasShortTimeout);
         Next().Add(waiter, default, error);
     }
 
@@ -44,7 +43,7 @@ internal sealed class CompletionBatcher(
     public void Fail(PendingRead read, Exception error)
     {
         Interlocked.Increment(ref metrics.ReadsFailed);
-        Interlocked.Add(ref metrics.OwnFailures, read.HasShortTimeout ? 0 : 1);
+        Interlocked.Add(ref metrics.OwnReadsFailed, read.HasShortTimeout ? 0 : 1);
         CountIfSlow(read);
         if (error is not ReadTimeoutException || read.IsConfirmation || IsSlow(read))
         {

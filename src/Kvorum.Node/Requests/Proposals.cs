@@ -82,8 +82,7 @@ internal sealed class Proposals(
         }
         catch (OverloadedException)
         {
-            Interlocked.Increment(ref metrics.ProposalsFailed);
-            Interlocked.Increment(ref metrics.OwnFailures);
+            metrics.CountFailedProposal(hasShortTimeout: false);
             throw;
         }
     }

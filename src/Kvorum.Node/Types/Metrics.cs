@@ -168,8 +168,11 @@ public sealed class NodeMetrics
     /// <summary><see cref="ReadsFailed"/> without the reads that only had too short a timeout.</summary>
     internal long ReadsUnconfirmed;
 
-    /// <summary>Failed writes and linearizable reads, without those whose callers allowed too little time.</summary>
-    internal long OwnFailures;
+    /// <summary>The failed proposals whose callers allowed too little time, and the others.</summary>
+    internal long ProposalsRushed, OwnProposalsFailed;
+
+    /// <summary><see cref="ReadsFailed"/> without the reads whose callers allowed too little time.</summary>
+    internal long OwnReadsFailed;
 
     /// <summary>The default of etcd's <c>--warning-apply-duration</c>.</summary>
     private static readonly TimeSpan SlowApply = TimeSpan.FromMilliseconds(100);
@@ -232,5 +235,11 @@ public sealed class NodeMetrics
         var times = new DurationHistogram();
         Volatile.Write(ref _roundTrips, [.. _roundTrips, (node, times)]);
         return times;
+    }
+
+    internal void CountFailedProposal(bool hasShortTimeout)
+    {
+        Interlocked.Increment(ref ProposalsFailed);
+        Interlocked.Increment(ref hasShortTimeout ? ref ProposalsRushed : ref OwnProposalsFailed);
     }
 }

@@ -21,7 +21,7 @@ internal sealed record Sample(
         return new Sample(
             context.Status,
             SyncTimes.Of(metrics.Sync),
-            Volatile.Read(ref metrics.OwnFailures),
+            Volatile.Read(ref metrics.OwnProposalsFailed) + Volatile.Read(ref metrics.OwnReadsFailed),
             Array.ConvertAll(Enum.GetValues<LoadResource>(), context.Gate.Shortages.RefusalsFor),
             own.PeerRoundTripsMs)
         { FailingWriteBytes = context.Gate.LostWrites.FailingBytes };

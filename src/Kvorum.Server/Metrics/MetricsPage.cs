@@ -74,7 +74,8 @@ internal static class MetricsPage
     {
         page.Header("kvorum_proposals_total", "Proposals on this node, by outcome.", "counter");
         page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.ProposalsAccepted), ("result", "accepted"));
-        page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.ProposalsFailed), ("result", "failed"));
+        page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.OwnProposalsFailed), ("result", "failed"));
+        page.Sample("kvorum_proposals_total", Volatile.Read(ref metrics.ProposalsRushed), ("result", "short-deadline"));
         page.Counter(
             "kvorum_proposals_paced_total", "Writes that waited for earlier large or expensive writes.",
             Volatile.Read(ref metrics.ProposalsPaced));

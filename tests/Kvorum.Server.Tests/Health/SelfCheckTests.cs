@@ -65,10 +65,10 @@ public sealed class SelfCheckTests
         var put = new Kv.Put("key"u8.ToArray(), "value"u8.ToArray());
         await node.ProposeAsync(put, Wait.Usual, cancel);
         await cluster.BreakAsync($$"""{"kind":"slow-disk","nodes":["n{{first}}","n{{second}}"],"amount":60000}""");
-        var before = Volatile.Read(ref context.Metrics.OwnFailures);
+        var before = Volatile.Read(ref context.Metrics.OwnProposalsFailed);
 
         await Assert.ThrowsAnyAsync<Node.KvorumException>(() => node.ProposeAsync(put, TimeSpan.Zero, cancel));
-        Assert.Equal(before, Volatile.Read(ref context.Metrics.OwnFailures));
+        Assert.Equal(before, Volatile.Read(ref context.Metrics.OwnProposalsFailed));
         await LabCluster.WaitAsync("a report", () => cluster.Servers[leader - 1].SelfCheck.Report().Failures.Any());
         await cluster.HealAsync();
     }

@@ -198,7 +198,7 @@ public sealed class EtcdMetricsTests
     }
 
     [Theory]
-    [InlineData(false, 2)]
+    [InlineData(false, 1)]
     [InlineData(true, 0)]
     public void A_failure_is_the_nodes_own_unless_its_timeout_was_short(bool isShort, long own)
     {
@@ -208,7 +208,9 @@ public sealed class EtcdMetricsTests
         completions.Fail(new Node.PendingProposal(0, askedAt: 0, isShort), new Node.NoLeaderException());
         completions.Fail(Node.PendingRead.Confirmation(0, isShort), new Node.ReadTimeoutException());
 
-        Assert.Equal((1, 1, own), (metrics.ProposalsFailed, metrics.ReadsFailed, metrics.OwnFailures));
+        Assert.Equal((1, 1), (metrics.ProposalsFailed, metrics.ReadsFailed));
+        Assert.Equal(
+            (own, own, 1 - own), (metrics.OwnProposalsFailed, metrics.OwnReadsFailed, metrics.ProposalsRushed));
     }
 
     [Fact]
