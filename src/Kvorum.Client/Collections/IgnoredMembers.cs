@@ -11,6 +11,11 @@ internal static class IgnoredMembers
 {
     public static void Copy(WrittenObject original, object copy, bool seesPrivateFields)
     {
+        if (ReferenceEquals(original.Value, copy))
+        {
+            return; // The value and its copy share this object, and no setter may run on the value.
+        }
+
         foreach (var member in JsonMembers.IgnoredBy(original.Type))
         {
             if (member is FieldInfo field && (field.IsPublic || seesPrivateFields))
