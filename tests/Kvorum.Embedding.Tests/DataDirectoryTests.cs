@@ -66,12 +66,15 @@ public sealed class DataDirectoryTests
 
         await using (var temporary = await StartAsync(root.Path, dataPath: null, backups))
         await using (var second = await StartAsync(root.Path, "second", backups))
-        await using (var third = await StartAsync(root.Path, "third", backups))
         {
             await HasHealthAsync(temporary, report => report.Status is HealthStatus.Healthy);
             await HasHealthAsync(second, ReportsLoss);
-            await HasHealthAsync(third, ReportsLoss);
-            await Assert.ThrowsAnyAsync<KvorumException>(() => KvorumOf(third).PutTextAsync("k", "v", Until.Cancel));
+            await using (var third = await StartAsync(root.Path, "third", backups))
+            {
+                await HasHealthAsync(third, ReportsLoss);
+                var kvorum = KvorumOf(third);
+                await Assert.ThrowsAnyAsync<KvorumException>(() => kvorum.PutTextAsync("k", "v", Until.Cancel));
+            }
 
             await using var first = await StartAsync(root.Path, "first", backups);
             await BackUpAsync(first, backups);

@@ -38,10 +38,11 @@ internal static class Lineage
 
     public static void RecordMembers(ArchiveTarget target, Timeline timeline, CancellationToken cancel)
     {
-        if (ServerIdentity.SettingsMarker(target.Options, timeline.ClusterId) is { } settings
-            && !timeline.Store.Exists($"{timeline.Name}/{settings}", cancel))
+        var listed = target.Members?.Listed() ?? [];
+        var markers = ServerIdentity.SettingsMarkers(target.Options, timeline.ClusterId, listed);
+        foreach (var marker in markers.Where(name => !timeline.Store.Exists($"{timeline.Name}/{name}", cancel)))
         {
-            timeline.Mark(settings, cancel);
+            timeline.Mark(marker, cancel);
         }
 
         var recorded = MembersOf(timeline, cancel);

@@ -57,7 +57,8 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
         }
 
         Owners.Save(backup.Name, Incarnations);
-        if (ServerIdentity.SettingsMarker(context.Options, context.Status.ClusterId) is { } marker)
+        var members = context.Members.Listed();
+        foreach (var marker in ServerIdentity.SettingsMarkers(context.Options, context.Status.ClusterId, members))
         {
             Owners.Mark(marker);
         }

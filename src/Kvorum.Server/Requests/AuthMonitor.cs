@@ -76,9 +76,11 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
         try
         {
             var secret = BitConverter.ToUInt128(RandomNumberGenerator.GetBytes(16));
-            await gate.ForServer()
-                .ProposeAsync(new TokenChange(TokenAction.SetMemberSecret, secret), gate.Timeout, default)
-                .ConfigureAwait(false);
+            var change = new TokenChange(TokenAction.SetMemberSecret, secret)
+            {
+                Identity = gate.Auth.IsEnabled ? AuthIdentity.Trusted : null,
+            };
+            await gate.InspectedNode.ProposeAsync(change, gate.Timeout, default).ConfigureAwait(false);
         }
         catch (KvorumException)
         {

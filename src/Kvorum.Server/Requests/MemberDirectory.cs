@@ -29,6 +29,14 @@ internal sealed class MemberDirectory(
     public static ulong NewRandomNodeId() =>
         Math.Max(1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
 
+    /// <summary>The current members, as --initial-cluster would list them.</summary>
+    public ClusterMember[] Listed() =>
+    [
+        .. gate.Status.Members
+            .Select(member => PeerUrlOf(member.Node) is { } url ? new ClusterMember(NameOf(member.Node), url) : null)
+            .OfType<ClusterMember>(),
+    ];
+
     /// <summary>Returns a member's name, or its id in hexadecimal if the name is unknown.</summary>
     public string NameOf(ulong node) =>
         PublishedAddressOf(node) is { Name.Length: > 0 } published

@@ -37,13 +37,13 @@ internal static class ServerIdentity
     }
 
     /// <summary>
-    /// The name of the marker file that ties a cluster's backups to the id that these settings give after a start on
-    /// empty directories. Null if that is the cluster's own id, which the backups' names already show.
+    /// The names of the marker files that tie a cluster's backups to the ids that a start on empty directories would
+    /// give: with these settings, or with settings that list the current members, as after scaling. The cluster's own
+    /// id needs none, because the backups' names show it.
     /// </summary>
-    public static string? SettingsMarker(ServerOptions options, ulong cluster) =>
-        ClusterId(options.InitialClusterToken, options.InitialCluster) is var id && id != cluster
-            ? SettingsMarker(id)
-            : null;
+    public static IEnumerable<string> SettingsMarkers(ServerOptions options, ulong cluster, ClusterMember[] members) =>
+        ((IReadOnlyList<ClusterMember>[])[options.InitialCluster, members]).Where(list => list.Count > 0)
+            .Select(list => ClusterId(options.InitialClusterToken, list)).Except([cluster]).Select(SettingsMarker);
 
     public static string SettingsMarker(ulong id) => $"settings_{id:x16}";
 

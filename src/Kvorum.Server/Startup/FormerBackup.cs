@@ -29,10 +29,12 @@ internal sealed partial record FormerBackup(string Place, string LastFile, long 
            select new FormerBackup(path, name, revision, writers),
     ];
 
+    /// <param name="own">The timeline that this node's data directory last used, which is left out.</param>
     public static FormerBackup[] InArchive(
-        IArchiveStore store, string location, ulong cluster, CancellationToken cancel) =>
+        IArchiveStore store, string location, ulong cluster, string? own, CancellationToken cancel) =>
     [
         .. from timeline in Timeline.All(store, cancel)
+           where timeline.Name != own
            where timeline.ClusterId == cluster
                || timeline.Markers(cancel).Contains(ServerIdentity.SettingsMarker(cluster))
            let last = timeline.Outline(cancel).Last

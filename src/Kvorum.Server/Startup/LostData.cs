@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Archive;
 
 namespace Kvorum.Server;
 
@@ -100,8 +101,9 @@ internal sealed class LostData(ServerContext context, IArchiveStore? archive)
             BackupSettings.Of(context.Options) is { Directory: var directory }
                 ? new(() => FormerBackup.InDirectory(directory, status.ClusterId, status.Incarnation))
                 : null,
-            archive is not null && context.Options.Archive is { } text
-                ? new(() => FormerBackup.InArchive(archive, ArchiveSettings.Resolve(text), status.ClusterId, stop))
+            archive is not null && context.Options.Archive is { } text && ArchiveSettings.Resolve(text) is var place
+                ? new(() => FormerBackup.InArchive(
+                    archive, place, status.ClusterId, new LastTimeline(context.Options.DataPath, place).Read(), stop))
                 : null,
         ];
         return [.. locations.OfType<Location>()];

@@ -101,6 +101,25 @@ public sealed class LostDataTests
         Assert.Equal(204, await PutAsync(cluster, 1));
     }
 
+    [Fact]
+    public async Task The_backups_of_a_grown_cluster_count_for_settings_that_list_all_its_members()
+    {
+        await using var cluster = new TestCluster(2);
+        var listingAll = Keeping(cluster, 1, isArchive: false);
+        var first = await cluster.StartAsync(listingAll with { InitialCluster = [listingAll.InitialCluster[0]] });
+        await cluster.StartAsync(cluster.Options(2) with
+        {
+            InitialCluster = [listingAll.InitialCluster[1]],
+            JoinUrls = [cluster.Url(1, "/")],
+        });
+        await BackUpAndStopAsync(first);
+        Directory.Delete(listingAll.DataPath, recursive: true);
+
+        var empty = await cluster.StartAsync(listingAll);
+
+        Assert.Equal(Withdrawal.DataLost, empty.Context.Gate.Withdrawal);
+    }
+
     [Theory]
     [InlineData("writer", 9, false)]
     [InlineData("writer", 5, true)] // An older backup was copied back.

@@ -21,9 +21,13 @@ public sealed class DivergenceTests
             Root, "POST /v3/watch", new { create_request = new { key = "YQ==" } });
         servers.ForEach(server => server.Node.Marks.Hashes.OnApplied(4096, server == odd ? 1u : 2));
 
-        await Task.WhenAll(servers.Select(server => server.SelfCheck.Replicas.CompareAsync(Cancel)));
+        // The members refuse each other's status requests until the leader has given them their shared secret.
+        await Wait.UntilAsync("the handover", Wait.Usual, async () =>
+        {
+            await odd.SelfCheck.Replicas.CompareAsync(Cancel);
+            return odd.Context.Gate.Withdrawal is Withdrawal.Diverged && odd.Node.Status.Role is not NodeRole.Leader;
+        });
 
-        await Wait.UntilAsync("the handover", Wait.Usual, () => odd.Node.Status.Role is not NodeRole.Leader);
         Assert.Contains("differs", await watch.Content.ReadAsStringAsync(Cancel).WaitAsync(Wait.Usual, Cancel));
         foreach (var line in (string[])["GET /v1/kv/color", "GET /v1/kv/color?consistency=local", "GET /readyz"])
         {

@@ -145,6 +145,7 @@ internal static class DiskMistakes
             s.N3.Omitted = ["--initial-cluster"];
             s.Hide(s.N3);
             s.N3.Start();
+            await s.N3.ListensAsync();
             await Wait.UntilAsync("the pause", Wait.Usual, () => s.N3.Log.Contains("must-join"));
         })
         {
