@@ -26,7 +26,7 @@ internal sealed class MemorySizing(long allowedBytes, long ceilingBytes, bool ha
     /// <summary>The last entry when the node became warm.</summary>
     private LogIndex? _end;
 
-    /// <summary>Called before each read of a snapshot that is loaded, so that the host can enlarge the heap.</summary>
+    /// <summary>Called often while state is loaded without a replica, so that the host can enlarge the heap.</summary>
     public Action Loading { get; init; } = static () => { };
 
     /// <summary>Called with <see cref="HeapBytes"/> when that grows, before more entries are applied.</summary>

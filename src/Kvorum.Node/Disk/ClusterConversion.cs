@@ -1,3 +1,4 @@
+using Kvorum.Kv;
 using Kvorum.Raft;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
@@ -167,14 +168,7 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
     private void Stage(NodeRecovery recovery)
     {
         var machine = recovery.Machine;
-        var unapplied = recovery.State.Entries.Where(entry => entry.Index > machine.Applied);
-        foreach (var batch in unapplied.Chunk(EntriesPerBatch))
-        {
-            Array.ForEach(batch, entry => machine.Apply(entry));
-            machine.Publish();
-            _ = machine.Engine.DoMaintenance();
-        }
-
+        ApplyLog(machine, recovery.State.Entries);
         var snapshots = Path.Combine(_staging, Path.GetFileName(recovery.Directory.SnapshotPath));
         Clear(snapshots);
         Clear(_staging);
@@ -197,6 +191,23 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         }
 
         DirectoryNote.Save(_staging, CompleteName, []);
+    }
+
+    private void ApplyLog(KvMachine machine, IReadOnlyList<LogEntry> entries)
+    {
+        var count = 0L;
+        var last = entries.Count > 0 ? entries[^1].Index : LogIndex.Zero;
+        foreach (var entry in entries.Where(entry => entry.Index > machine.Applied))
+        {
+            former.Sizing?.Loading();
+            machine.Apply(entry);
+            count++;
+            if (count % EntriesPerBatch == 0 || entry.Index == last)
+            {
+                machine.Publish();
+                _ = machine.Engine.DoMaintenance();
+            }
+        }
     }
 
     private void Clear(string directory)
