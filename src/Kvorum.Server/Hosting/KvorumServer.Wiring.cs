@@ -227,9 +227,8 @@ public sealed partial class KvorumServer
         jobs.Start(Job.ReplicaComparison, SelfCheck.Replicas.RunAsync);
         jobs.Start(Job.MembershipWatch, _watch.RunAsync);
         jobs.Start(Job.MemoryBudget, _context.RunBudgetAsync);
-        jobs.Start(Job.MemoryLimit, ProcessMemory.Of(_context.Options) is { } memory
-            ? stop => memory.RunAsync(_context.Options, _context.Time, stop)
-            : null);
+        jobs.Start(Job.MemoryLimit, stop =>
+            ProcessMemory.Of(_context.Options)?.RunAsync(_context.Options, _context.Time, stop) ?? Task.CompletedTask);
         jobs.Start(Job.SpaceReturn, new SpaceReturn(_context, Sources).RunAsync);
     }
 
