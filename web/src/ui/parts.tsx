@@ -22,10 +22,12 @@ export interface ButtonProps {
 
 export function Button({ children, icon, label, look, type = 'button', disabled, busy, autofocus, pressed, onClick }: ButtonProps) {
   const name = ['button', look, children === undefined && 'square'].filter(Boolean).join(' ');
+  // A button that runs an action also ignores a double click that is slower than the action's pause.
+  const isIgnored = (event: MouseEvent) => busy !== undefined && (busy || event.detail === 2);
   return (
     <button
       class={name} type={type} disabled={disabled} aria-disabled={busy || undefined} autofocus={autofocus} aria-pressed={pressed}
-      aria-label={label} title={label} onClick={busy ? (event) => event.preventDefault() : onClick}
+      aria-label={label} title={label} onClick={(event) => isIgnored(event) ? event.preventDefault() : onClick?.(event)}
     >
       {icon && <Icon name={icon} />}
       {children}
