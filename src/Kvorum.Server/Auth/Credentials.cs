@@ -1,5 +1,6 @@
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace Kvorum.Server;
 
@@ -74,10 +75,12 @@ internal readonly struct Credentials(string? header, string? commonName)
 
     /// <summary>
     /// Whether this node's own page sent a gateway request. The header must be present, because a browser may omit it
-    /// when another site's page opens a WebSocket.
+    /// when another site's page opens a WebSocket. A proxy sees the raw target, such as <c>/v3/../dashboard/v3/</c>.
     /// </summary>
     private static bool IsFromOwnDashboard(HttpRequest request) =>
-        request.Path.Value.AsSpan().StartsWith(DashboardPrefix, StringComparison.Ordinal)
+        request.HttpContext.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget
+            .StartsWith(DashboardPrefix, StringComparison.Ordinal)
+        && request.Path.Value.AsSpan().StartsWith(DashboardPrefix, StringComparison.Ordinal)
         && request.Headers["Sec-Fetch-Site"] is ["same-origin"];
 
     /// <summary>

@@ -91,7 +91,8 @@ internal sealed class ClientConnection : ConnectionContext
     private static async Task RunUntilClosedAsync(HttpContext http, RequestDelegate next)
     {
         var closed = http.Features.GetRequiredFeature<ClientConnection>()._inner.ConnectionClosed;
-        if (http.Request.Path.Value is not ("/v3/watch" or "/v3beta/watch" or "/v3alpha/watch"))
+        if (http.Request.Path.Value is not ("/v3/watch" or "/v3beta/watch" or "/v3alpha/watch"
+            or $"{Credentials.DashboardPrefix}watch"))
         {
             // Abort the request when the client closes, so that an empty or partial response cannot look complete.
             using var abort = closed.Register(http.Abort);

@@ -108,6 +108,13 @@ public sealed class LoginTests
         Assert.Equal(400, await GatewayStatusAsync("/dashboard/v3", "same-site"));
         Assert.Equal(400, await GatewayStatusAsync("/v3", "same-origin"));
         Assert.Equal(400, await cluster.StatusAsync(null, "POST /dashboard/v3/maintenance/status", new { }));
+        var detour = new Uri(
+            $"{cluster.Nodes.Url(1, "/v3/")}../dashboard/v3/maintenance/status",
+            new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
+        using var request = new HttpRequestMessage(HttpMethod.Post, detour) { Content = new StringContent("{}") };
+        request.Headers.Add("Sec-Fetch-Site", "same-origin");
+        using var response = await cluster.Nodes.Http.SendAsync(request, TestContext.Current.CancellationToken);
+        Assert.Equal(400, (int)response.StatusCode);
         using var alice = new EtcdClient(cluster.Nodes.Url(1, "/"), TlsClient.Open(certificates.Issue("alice")));
         using var nameless =
             new EtcdClient(cluster.Nodes.Url(1, "/"), TlsClient.Open(certificates.Issue("o", "O=root")));
