@@ -85,6 +85,13 @@ internal sealed class FaultLab : IDisposable
 
     private ServerContext Context => _context ?? throw new InvalidOperationException("The lab has not started.");
 
+    /// <summary>The names after a quorum has confirmed that this node's membership is current.</summary>
+    public async Task<IReadOnlyList<string>> ReadNamesAsync(CancellationToken cancel)
+    {
+        await Context.Gate.ConfirmCurrentAsync(Context.Gate.Timeout, cancel).ConfigureAwait(false);
+        return Names;
+    }
+
     /// <summary>Wraps the node's transport in one that injects faults.</summary>
     public ITransport Wrap(ITransport transport) =>
         _transport = new FaultyTransport(transport, this, Jobs.ClockFor(Job.LabDelay));

@@ -123,7 +123,9 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         // The spec is parsed only to validate the body and read the requester's name.
         var spec = FaultSpec.ReadOn(lab.Name, FaultKind.Stop, document?.RootElement, OwnerOf(http));
         RequireOwner("add");
-        var taken = lab.Names;
+
+        // The owner deletes the directory of the chosen name, so an outdated list could cost a member its data.
+        var taken = await lab.ReadNamesAsync(http.RequestAborted).ConfigureAwait(false);
         var name = Enumerable.Range(1, LabLimits.NodesMax).Select(number => $"n{number}")
             .FirstOrDefault(free => !taken.Contains(free))
             ?? throw new ProblemException(

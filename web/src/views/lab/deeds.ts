@@ -104,7 +104,7 @@ export function doHandOver(leader: string): Promise<boolean> {
   });
 }
 
-/** Ends when the node is a member. Other deeds can go on meanwhile, because it may need a healed cluster. */
+/** Ends when the node is a member. Other deeds can go on meanwhile, because joining takes time. */
 export async function doAdd(): Promise<void> {
   const name = await addNode();
   if (!await joins(name)) throw new Error(`${name} has not joined within ${joinMax / 1000} s. It needs a leader; the output of “kvorum up” says more.`);
