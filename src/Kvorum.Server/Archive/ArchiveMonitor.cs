@@ -54,7 +54,7 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
         }
 
         var isDue = _checkedAt is not { } checkedAt || target.Time.GetElapsedTime(checkedAt) >= CheckInterval;
-        if (_role.Written is { } own && (isDue || !target.MemberMarkers.SequenceEqual(_members)))
+        if (_role.Written is { } own && (isDue || !Membership().SequenceEqual(_members)))
         {
             Lead(own, isDue, cancel);
         }
@@ -66,9 +66,13 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
         _checkedAt = isDue ? target.Time.GetTimestamp() : _checkedAt;
     }
 
+    /// <summary>Includes the names, because a member added through etcd's API is named only at its start.</summary>
+    private string[] Membership() =>
+        [.. target.MemberMarkers, .. (target.Members?.Listed() ?? []).Select(member => member.Name)];
+
     private void Lead(Timeline own, bool isDue, CancellationToken cancel)
     {
-        var members = target.MemberMarkers;
+        var members = Membership();
         _areMembersRecorded = _areMembersRecorded && members.SequenceEqual(_members);
         _members = members;
         try
