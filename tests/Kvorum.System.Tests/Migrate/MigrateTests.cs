@@ -75,7 +75,7 @@ public sealed class MigrateTests
             string[] both = ["--from", etcd.ClientUrl, "--endpoints", url];
             await archive.ReachesAsync(1);
             using var following = await FollowAsync(both);
-            Assert.Contains("member.json", following.Errors);
+            Assert.Contains("member/wal", following.Errors);
             Assert.DoesNotContain("Warning", following.Errors);
             await RunAsync(0, $"took over at revision {last}.", ["migrate", "cut-over", .. both]);
             using var target = Connect(url);
