@@ -9,7 +9,7 @@ public sealed class RecoveryRollbackTests
     [InlineData("rocksdb")]
     public async Task The_last_release_continues_a_restored_and_then_forced_cluster(string engine)
     {
-        var released = await ReleasedBuild.ProgramAsync("0.9");
+        var released = await ReleasedBuild.ProgramAsync();
         await Cluster.RunAsync(2, async cluster =>
         {
             using var client = new Client.KvorumClient(

@@ -58,6 +58,8 @@ public sealed class AutoJoinTests : IDisposable
 
         Directory.Delete(_directory.At("n0"), recursive: true);
         using var again = Start(0, [0], "--auto-join");
+        using var writer = Connect(0);
+        await writer.PutAsync("colour", "blue"); // Until its first write, it would pause for the former member.
         await AssertNotObsoleteAsync();
     }
 

@@ -126,7 +126,7 @@ public sealed class MemberFolderTests : IDisposable
     [Trait("Campaign", "sample")]
     public async Task The_last_release_refuses_the_folder_and_opens_the_link()
     {
-        var released = await ReleasedBuild.ProgramAsync("0.9");
+        var released = await ReleasedBuild.ProgramAsync();
         var port = FreePorts.Block(1);
         string[] flags =
         [
