@@ -114,9 +114,9 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_a_node_has_is_saved_without_a_quorum()
+    public async Task Without_a_quorum_etcdctl_saves_nothing_and_names_the_rescue()
     {
-        var revision = (await Leader.PutAsync("k", "x")).Header.Revision;
+        await Leader.PutAsync("k", "x");
         var last = NodeThat(isLeader: false);
         await _nodes[last].RevisionAsync(); // It has applied this.
         foreach (var server in _cluster.Servers.Where(server => server != _cluster.Servers[last]))
@@ -124,7 +124,13 @@ public sealed class EtcdRestoreTests : IAsyncLifetime
             await server.StopAsync();
         }
 
-        Assert.Equal(revision, (await StatusAsync(await SaveAsync(last))).Revision);
+        var path = Path.Combine(_directory.FullName, "snapshot.db");
+        var (exit, output) = await EtcdCtl.TryRunAsync(
+            $"127.0.0.1:{_cluster.ClientPort(last + 1)}", "", "snapshot", "save", path);
+
+        Assert.NotEqual(0, exit);
+        Assert.Contains("snapshot save --local", output, StringComparison.Ordinal);
+        Assert.False(File.Exists(path));
     }
 
     [Fact]
