@@ -45,7 +45,8 @@ internal static class StartLine
 
         if (hasPeerTls)
         {
-            yield return "Add --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, or --peer-auto-tls.";
+            yield return "Add --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, or --peer-auto-tls with "
+                + "--allow-insecure.";
         }
     }
 }

@@ -76,6 +76,11 @@ internal static class ServeSettingsTable
             Defaults.InitialClusterToken,
             (options, text) => options with { InitialClusterToken = SettingText.NotEmpty(text, "a token") }) with
         { IsVerbatim = true },
+        OfServer("cluster-scope", "TEXT", "Nodes with different scopes refuse each other.", "none",
+            (options, text) => options with
+            {
+                ClusterScope = ScopeLine.IsValid(text) ? text : throw new FormatException(ScopeLine.Expected),
+            }),
         Switch("force-new-cluster", "Make this node's data a new cluster of one.",
             (options, isOn) => options with { ForcesNewCluster = isOn }),
         Switch("ignore-running-cluster", "Start restored or forced data beside its working cluster.",
@@ -90,7 +95,7 @@ internal static class ServeSettingsTable
         OfServer("cors", "ORIGINS", "Origins allowed to make browser requests, or *.", "none",
             (options, text) => options with { AllowedOrigins = SettingText.Origins(text) }),
         .. TlsSettings.All,
-        Switch("allow-insecure", "Allow plaintext on non-loopback addresses.",
+        Switch("allow-insecure", "Allow plaintext and unchecked peers beyond loopback.",
             (options, isOn) => options with { AllowInsecure = isOn }),
         .. Backup(),
         .. Mirror(),

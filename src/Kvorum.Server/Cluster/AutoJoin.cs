@@ -6,7 +6,7 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// Implements --auto-join: looks for a running cluster at the initial cluster's peer URLs, and checks this node's
-/// membership in it. Every response comes from a linearizable read, so the first one is enough.
+/// membership in it. Every response comes from a linearizable read, so the first one from its own cluster is enough.
 /// </summary>
 /// <remarks>
 /// Without a response, a node starts as an initial member. That cannot split a cluster, because a new cluster elects a
@@ -22,6 +22,8 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
     /// </summary>
     private static readonly TimeSpan DiscoveryTimeout = TimeSpan.FromSeconds(2);
 
+    private readonly LogThrottle _strangers = new(time);
+
     /// <summary>
     /// Obtains the member and cluster ids for a node without data from the running cluster, and joins that cluster if
     /// necessary. Returns null if no cluster responds.
@@ -30,7 +32,9 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
     public async Task<MemberMetadata?> TryJoinAsync(CancellationToken cancel)
     {
         var others = options.InitialCluster.Where(member => member.Name != options.Name);
-        if (await FindAsync(others, DiscoveryTimeout, cancel).ConfigureAwait(false) is not var (peer, cluster, _))
+        var initial = MemberMetadata.Initial(options, snapshot: null).ClusterId;
+        if (await FindAsync(others, initial, DiscoveryTimeout, cancel).ConfigureAwait(false)
+            is not var (listed, speaker, cluster, _))
         {
             return null;
         }
@@ -41,7 +45,9 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
             return cluster; // Already a member that only lost its data, so no join request or password is needed.
         }
 
-        using var http = Connect(peer, options.Auth);
+        // The request carries a password, and by now the address could lead elsewhere.
+        var peer = listed.PeerUrl;
+        using var http = Connect(peer, options.Auth, again => IdentityOf(again) == IdentityOf(speaker));
         return await new JoinClient(options, logger, time).JoinAsync(http, [peer], Root, cancel).ConfigureAwait(false);
     }
 
@@ -62,9 +68,9 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
         var id = own.Node.ToString("x16", null);
         while (true)
         {
-            var found = await FindAsync(options.InitialCluster, ServerLimits.JoinAttemptTimeout, cancel)
+            var found = await FindAsync(options.InitialCluster, own.ClusterId, ServerLimits.JoinAttemptTimeout, cancel)
                 .ConfigureAwait(false);
-            if (found is var (_, cluster, removed))
+            if (found is var (_, _, cluster, removed))
             {
                 // This node's absence from the member list does not prove that it was removed, because a cluster that
                 // was recreated from scratch has the same cluster id. Also require that the node is listed as removed,
@@ -86,13 +92,16 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
             && status() is { AwaitedVoters.Count: > 0, LastLogIndex: 0, CommitIndex: 0 };
     }
 
-    private async Task<Response?> FindAsync(
-        IEnumerable<ClusterMember> members, TimeSpan timeout, CancellationToken cancel)
+    private static (ulong Cluster, ulong Node, ulong Directory) IdentityOf(ReceivedHello speaker) =>
+        (speaker.Hello.ClusterId, speaker.Hello.Node, speaker.Hello.Incarnation);
+
+    private async Task<ClusterResponse?> FindAsync(
+        IEnumerable<ClusterMember> members, ulong ownCluster, TimeSpan timeout, CancellationToken cancel)
     {
         using var limit = new CancellationTokenSource(timeout, time);
         using var asking = CancellationTokenSource.CreateLinkedTokenSource(cancel, limit.Token);
-        Response? first = null;
-        var probes = members.Select(member => TryAskAsync(member.PeerUrl, asking.Token));
+        ClusterResponse? first = null;
+        var probes = members.Select(member => TryAskAsync(member, ownCluster, asking.Token));
         await foreach (var probe in Task.WhenEach(probes).ConfigureAwait(false))
         {
             first ??= await probe.ConfigureAwait(false);
@@ -106,24 +115,43 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
         return first;
     }
 
-    private async Task<Response?> TryAskAsync(Uri peer, CancellationToken cancel)
+    private async Task<ClusterResponse?> TryAskAsync(ClusterMember listed, ulong ownCluster, CancellationToken cancel)
     {
+        ReceivedHello speaker = default;
         try
         {
-            using var http = Connect(peer, login: null);
-            var response = await http.GetStringAsync(new Uri($"{Root}/v1/members"), cancel).ConfigureAwait(false);
-            return new Response(
-                peer, JoinClient.Read(response, options.Name, MemberUrl.OwnPeerUrl(options)),
-                MembersReport.Parse(Encoding.UTF8.GetBytes(response)).Removed ?? []);
+            using var http = Connect(listed.PeerUrl, login: null, Remember);
+            var text = await http.GetStringAsync(new Uri($"{Root}/v1/members"), cancel).ConfigureAwait(false);
+            var response = new ClusterResponse(
+                listed, speaker, JoinClient.Read(text, options.Name, MemberUrl.OwnPeerUrl(options)),
+                MembersReport.Parse(Encoding.UTF8.GetBytes(text)).Removed ?? []);
+            if (AutoJoinRule.WhyForeign(options, ownCluster, response) is not { } reason)
+            {
+                return response;
+            }
+
+            if (_strangers.IsWorthLogging(reason))
+            {
+                logger.JoinFailed(listed.PeerUrl, reason);
+            }
+
+            return null;
         }
         catch (Exception error) when (error is HttpRequestException or FormatException or OperationCanceledException)
         {
             return null; // Nothing to log here: the peer transport already logs why a member is unreachable.
         }
+
+        bool Remember(ReceivedHello received)
+        {
+            speaker = received;
+            return true;
+        }
     }
 
-    private HttpClient Connect(Uri peer, AuthOptions? login) => MemberClient.Create(
-        MemberClient.NewPeerHandler((_, cancel) => PeerHttp.ConnectAsync(peer, tls.Peers, _ => true, cancel)), login);
-
-    private sealed record Response(Uri Peer, MemberMetadata Cluster, IReadOnlyList<string> Removed);
+    private HttpClient Connect(Uri peer, AuthOptions? login, Func<ReceivedHello, bool> isExpected) =>
+        MemberClient.Create(
+            MemberClient.NewPeerHandler(
+                (_, cancel) => PeerHttp.ConnectAsync(peer, tls.Peers, options.ClusterScope, isExpected, cancel)),
+            login);
 }

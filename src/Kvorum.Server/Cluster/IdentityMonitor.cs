@@ -104,7 +104,8 @@ internal sealed class IdentityMonitor(
             var (refusals, isSuspended, news) = exchange.TakeRefusals();
             SetPaused(_isPaused || CallerOfEmptyStore() is not null); // Before the probes, which can take seconds.
             var contacts = IdentityRule.ContactsOf(Own(), context.Options, metadata, [.. _pausedFor, .. refusals]);
-            var all = await IdentityProbe.AskAsync(Own(), contacts, tls, stop).ConfigureAwait(false);
+            var all = await IdentityProbe.AskAsync(Own(), contacts, tls, context.Options.ClusterScope, stop)
+                .ConfigureAwait(false);
             stop.ThrowIfCancellationRequested();
             var own = Own();
             var verdicts = all.ToLookup(other => IdentityRule.Decide(own, other, all));

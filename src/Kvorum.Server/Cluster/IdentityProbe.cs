@@ -9,9 +9,10 @@ internal static class IdentityProbe
     /// <param name="cancel">Stops the wait; the nodes that have responded by then are still returned.</param>
     /// <returns>The nodes that responded.</returns>
     public static async Task<Respondent[]> AskAsync(
-        OwnIdentity own, IEnumerable<Contact> contacts, LiveCredentials tls, CancellationToken cancel)
+        OwnIdentity own, IEnumerable<Contact> contacts, LiveCredentials tls, string scope, CancellationToken cancel)
     {
-        var probes = contacts.DistinctBy(contact => contact.Url).Select(one => TryAskAsync(own, one, tls, cancel));
+        var probes = contacts.DistinctBy(contact => contact.Url)
+            .Select(one => TryAskAsync(own, one, tls, scope, cancel));
         return [.. (await Task.WhenAll(probes).ConfigureAwait(false)).OfType<Respondent>()];
     }
 
@@ -36,11 +37,12 @@ internal static class IdentityProbe
     }
 
     private static async Task<Respondent?> TryAskAsync(
-        OwnIdentity own, Contact contact, LiveCredentials tls, CancellationToken cancel)
+        OwnIdentity own, Contact contact, LiveCredentials tls, string scope, CancellationToken cancel)
     {
         try
         {
-            if (await PeerHttp.IdentifyAsync(contact.Url, tls, cancel).ConfigureAwait(false) is not { } received)
+            if (await PeerHttp.IdentifyAsync(contact.Url, tls, scope, cancel).ConfigureAwait(false)
+                is not { } received)
             {
                 return null;
             }
@@ -53,7 +55,7 @@ internal static class IdentityProbe
             }
 
             using var http = MemberClient.Create(MemberClient.NewPeerHandler((_, connecting) => PeerHttp.ConnectAsync(
-                contact.Url, tls, again => again.Hello.ClusterId == hello.ClusterId, connecting)));
+                contact.Url, tls, scope, again => again.Hello.ClusterId == hello.ClusterId, connecting)));
             var root = $"http://any{MemberDirectory.MemberDomain}";
             return other with { Members = await TryReadMembersAsync(http, root, cancel).ConfigureAwait(false) };
         }

@@ -4,15 +4,16 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// Routes HTTP requests to other members. A request whose URL came from <see cref="MemberDirectory.MemberUrlOf"/> goes
-/// to the member's peer port, or to its client URL if the peer port is unreachable or does not serve HTTP. A request
-/// with any other URL is sent to that URL as usual.
+/// to the member's peer port, or to its client URL if the peer port is unreachable or does not serve HTTP. If
+/// another node responds there, the request fails, because the client URL would give that node the member token. A
+/// request with any other URL is sent to that URL as usual.
 /// </summary>
 internal sealed class MemberCalls : DelegatingHandler
 {
     private readonly MemberDirectory _directory;
     private readonly HttpMessageInvoker _peerPorts;
 
-    public MemberCalls(MemberDirectory directory, ServerTls tls, Func<ulong, Uri?> peerUrlOf)
+    public MemberCalls(MemberDirectory directory, ServerTls tls, string scope, Func<ulong, Uri?> peerUrlOf)
         : base(MemberClient.NewHandler(tls))
     {
         _directory = directory;
@@ -20,7 +21,7 @@ internal sealed class MemberCalls : DelegatingHandler
         {
             var node = NodeOf(host);
             return PeerHttp.ConnectAsync(
-                peerUrlOf(node) ?? throw new PeerHttpException("its peer URL is not known yet"), tls.Peers,
+                peerUrlOf(node) ?? throw new PeerHttpException("its peer URL is not known yet"), tls.Peers, scope,
                 received => received.Hello.Node == node && received.Hello.ClusterId == directory.Status.ClusterId,
                 cancel);
         }));
@@ -39,7 +40,7 @@ internal sealed class MemberCalls : DelegatingHandler
         {
             return await _peerPorts.SendAsync(request, cancellationToken).ConfigureAwait(false);
         }
-        catch (HttpRequestException error) when (error.InnerException is PeerHttpException cause
+        catch (HttpRequestException error) when (error.InnerException is PeerHttpException { IsOtherNode: false } cause
             && _directory.ClientUrlBetweenNodes(NodeOf(url.Host)) is { } clientUrl)
         {
             request.RequestUri = new Uri(clientUrl + url.PathAndQuery);

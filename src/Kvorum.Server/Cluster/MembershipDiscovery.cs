@@ -74,8 +74,8 @@ internal sealed class MembershipDiscovery(ServerOptions options, ServerTls tls, 
     {
         try
         {
-            using var http = MemberClient.Create(MemberClient.NewPeerHandler(
-                (_, connecting) => PeerHttp.ConnectAsync(peer, tls.Peers, _ => true, connecting)));
+            using var http = MemberClient.Create(MemberClient.NewPeerHandler((_, connecting) =>
+                PeerHttp.ConnectAsync(peer, tls.Peers, options.ClusterScope, _ => true, connecting)));
             return await GetAsync(http, $"http://any{MemberDirectory.MemberDomain}", cancel).ConfigureAwait(false);
         }
         catch (HttpRequestException error) when (error.InnerException is PeerHttpException { ClientUrl: { } clientUrl })

@@ -183,7 +183,8 @@ internal sealed class MembershipMonitor(
 
         // First confirm that the URL really leads to this node. Then catch up through a linearizable read, because the
         // other member may have published a new address while this node was down.
-        var at = await PeerHttp.IdentifyAsync(MemberUrl.OwnPeerUrl(options), Tls, stop).ConfigureAwait(false);
+        var at = await PeerHttp.IdentifyAsync(MemberUrl.OwnPeerUrl(options), Tls, options.ClusterScope, stop)
+            .ConfigureAwait(false);
         await node.AlarmsAsync(options.RequestTimeout, stop).ConfigureAwait(false);
         if (at?.Hello.Node == own.Node && Holder() is { } holder)
         {

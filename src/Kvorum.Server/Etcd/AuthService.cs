@@ -24,7 +24,7 @@ internal sealed class AuthService(EtcdNode node)
         GrpcMethod.Unary(Name, "UserChangePassword", V3.AuthUserChangePasswordRequest.Parser, ChangePasswordAsync),
         GrpcMethod.Unary(Name, "RoleGet", V3.AuthRoleGetRequest.Parser, GetRoleAsync),
         GrpcMethod.Unary(Name, "RoleList", V3.AuthRoleListRequest.Parser, ListRolesAsync),
-        Change("AuthEnable", V3.AuthEnableRequest.Parser, _ => new(AuthAction.Enable)),
+        GrpcMethod.Unary(Name, "AuthEnable", V3.AuthEnableRequest.Parser, EnableAsync),
         Change("AuthDisable", V3.AuthDisableRequest.Parser, _ => new(AuthAction.Disable)),
         Change("UserDelete", V3.AuthUserDeleteRequest.Parser, r => new(AuthAction.DeleteUser) { User = r.Name }),
         Change(
@@ -71,6 +71,24 @@ internal sealed class AuthService(EtcdNode node)
         };
         EtcdErrors.Check(status ?? (await call.ProposeAsync(change).ConfigureAwait(false)).Status);
         return new V3.AuthEnableResponse { Header = Header };
+    }
+
+    private async ValueTask<V3.AuthEnableResponse> EnableAsync(V3.AuthEnableRequest request, GrpcCall call)
+    {
+        var options = node.Context.Options;
+        if (!options.IsStartedAsEtcd && node.Context.AdmitsClientsAsPeers())
+        {
+            await call.Caller.CatchUpAuthAsync().ConfigureAwait(false);
+            if (!call.Caller.Auth.IsEnabled)
+            {
+                throw EtcdErrors.Failed(OptionNames.For(
+                    options,
+                    "kvorum: the peer port accepts any client's certificate, which would bypass authentication; on "
+                    + $"every node, {SharedAuthority.Remedy}"));
+            }
+        }
+
+        return await ChangeAsync(new(AuthAction.Enable), call).ConfigureAwait(false);
     }
 
     private async ValueTask<V3.AuthStatusResponse> StatusAsync(V3.AuthStatusRequest request, GrpcCall call)

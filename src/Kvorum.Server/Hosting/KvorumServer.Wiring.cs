@@ -152,11 +152,14 @@ public sealed partial class KvorumServer
         var gate = new RequestGate(
             host.Node, host.Node.Metrics, options, recording, audit, loggers.CreateLogger<RouteTable>(), time);
         var members = new MemberDirectory(gate, options, metadata.Members, node => host.Transport.ClientUrlsOf(node));
-        return new ServerContext(options, gate, members, recording, NewMemberClient, jobs, time);
+        return new ServerContext(options, gate, members, recording, NewMemberClient, jobs, time)
+        {
+            AdmitsClientsAsPeers = tls.AdmitsClientsAsPeers,
+        };
 
         HttpClient NewMemberClient() => MemberClient.Create(new MemberToken(() => gate.Auth, time)
         {
-            InnerHandler = new MemberCalls(members, tls, node => host.Transport.PeerUrlOf(node)),
+            InnerHandler = new MemberCalls(members, tls, options.ClusterScope, node => host.Transport.PeerUrlOf(node)),
         });
     }
 
@@ -165,7 +168,6 @@ public sealed partial class KvorumServer
         Archiver? archiver, IdentityMonitor identity, LostData? loss) =>
         new(() => DataDisk.FreeBytes(options.DataPath))
         {
-            SharesCaWithPeers = tls.SharesCa,
             TlsChecks = tls.Checks,
             BytesSent = () => host.Transport.BytesSent,
             OutgoingFramesDropped = () => host.Transport.FramesDropped,
@@ -190,6 +192,7 @@ public sealed partial class KvorumServer
             {
                 ClusterId = metadata.ClusterId,
                 Node = metadata.Node,
+                Scope = ScopeLine.Of(options),
                 Peers = [.. metadata.Members.Where(member => member.Node != metadata.Node)],
                 Configured = options.InitialCluster,
                 AdvertiseClientUrls = options.AdvertiseClientUrls,

@@ -96,7 +96,7 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
             throw new PeerRefusedException(error);
         }
 
-        var (verdict, reason) = PeerHandshake.Examine(received.Hello, own);
+        var (verdict, reason) = PeerHandshake.Examine(received, own);
         if (verdict is not PeerVerdict.Welcome)
         {
             throw new PeerRefusedException($"it responded, but {reason}");

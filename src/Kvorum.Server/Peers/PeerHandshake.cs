@@ -24,6 +24,8 @@ internal readonly record struct ReceivedHello(
 
     public DirectoryLine Directory { get; init; } = DirectoryLine.None;
 
+    public ScopeLine Scope { get; init; } = ScopeLine.None;
+
     public static ReceivedHello Failed(string error, PeerVerdict verdict, bool isPeer) =>
         new(default, "", error, verdict, isPeer);
 }
@@ -71,7 +73,8 @@ internal static class PeerHandshake
 
         var isReverse = clientUrls.EndsWith(PeerWire.ReverseLine, StringComparison.Ordinal);
         var lines = isReverse ? clientUrls[..^PeerWire.ReverseLine.Length] : clientUrls;
-        var (beforeDirectory, directory) = DirectoryLine.Split(lines);
+        var (beforeScope, scope) = ScopeLine.Split(lines);
+        var (beforeDirectory, directory) = DirectoryLine.Split(beforeScope);
         var (text, process) = ProcessLine.Split(beforeDirectory);
         var (urls, versions) = VersionLine.Split(text);
         return new ReceivedHello(hello with { Versions = versions }, urls, null, PeerVerdict.Welcome, IsPeer: true)
@@ -79,6 +82,7 @@ internal static class PeerHandshake
             IsReverse = isReverse,
             Process = process,
             Directory = directory,
+            Scope = scope,
         };
     }
 
@@ -112,11 +116,18 @@ internal static class PeerHandshake
     }
 
     /// <summary>
-    /// Checks the cluster id and the node ids in a hello. <c>PeerGate</c> checks the sender's data directory
+    /// Checks the scope, the cluster id and the node ids in a hello. <c>PeerGate</c> checks the sender's data directory
     /// afterwards.
     /// </summary>
-    public static (PeerVerdict Verdict, string Reason) Examine(in PeerHello hello, PeerTransportOptions own)
+    public static (PeerVerdict Verdict, string Reason) Examine(in ReceivedHello received, PeerTransportOptions own)
     {
+        // The scope comes first, because the other verdicts make nodes look for a split or a replaced cluster.
+        if (received.Scope.WhyRefusedBy(own.Scope.Scope) is { } reason)
+        {
+            return (PeerVerdict.OtherScope, reason);
+        }
+
+        var hello = received.Hello;
         if (hello.ClusterId != own.ClusterId)
         {
             return (PeerVerdict.OtherCluster,

@@ -10,6 +10,9 @@ internal sealed class PeerHttpException(string message, Exception? inner = null)
     /// <summary>The peer runs release 0.1 or 0.2, which serve HTTP only on the client port.</summary>
     public bool IsOfOldRelease { get; init; }
 
+    /// <summary>A node responded, but not the intended one.</summary>
+    public bool IsOtherNode { get; init; }
+
     /// <summary>The client URL that a peer of an old release advertises.</summary>
     public string? ClientUrl { get; init; }
 }
@@ -23,12 +26,14 @@ internal static class PeerHttp
     /// </summary>
     public const string Request = "http";
 
+    /// <param name="scope">This node's --cluster-scope. A node of another scope is the wrong node.</param>
     /// <param name="isExpected">Checks that the responding node is the intended one.</param>
     /// <exception cref="PeerHttpException">
     /// The peer is unreachable, is the wrong node, or does not serve HTTP.
     /// </exception>
     public static async ValueTask<Stream> ConnectAsync(
-        Uri url, LiveCredentials credentials, Func<ReceivedHello, bool> isExpected, CancellationToken cancel)
+        Uri url, LiveCredentials credentials, string scope, Func<ReceivedHello, bool> isExpected,
+        CancellationToken cancel)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         IDisposable? unfinished = null;
@@ -41,7 +46,7 @@ internal static class PeerHttp
                 .SecureAsync(new NetworkStream(socket, ownsSocket: true), url, credentials, deadline.Token)
                 .ConfigureAwait(false);
             unfinished = stream;
-            await HandshakeAsync(stream, isExpected, deadline.Token).ConfigureAwait(false);
+            await HandshakeAsync(stream, url, scope, isExpected, deadline.Token).ConfigureAwait(false);
             unfinished = null;
             return stream;
         }
@@ -59,15 +64,15 @@ internal static class PeerHttp
 
     /// <summary>
     /// Connects to a peer URL, and returns the handshake message (hello) in which the node there identifies itself;
-    /// null if no node responds.
+    /// null if no node of this scope responds.
     /// </summary>
     public static async Task<ReceivedHello?> IdentifyAsync(
-        Uri url, LiveCredentials credentials, CancellationToken cancel)
+        Uri url, LiveCredentials credentials, string scope, CancellationToken cancel)
     {
         ReceivedHello? received = null;
         try
         {
-            await ConnectAsync(url, credentials, RememberAndReject, cancel).ConfigureAwait(false);
+            await ConnectAsync(url, credentials, scope, RememberAndReject, cancel).ConfigureAwait(false);
         }
         catch (PeerHttpException)
         {
@@ -85,7 +90,7 @@ internal static class PeerHttp
     }
 
     private static async Task HandshakeAsync(
-        Stream stream, Func<ReceivedHello, bool> isExpected, CancellationToken cancel)
+        Stream stream, Uri url, string scope, Func<ReceivedHello, bool> isExpected, CancellationToken cancel)
     {
         await stream.WriteAsync(PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, Request), cancel)
             .ConfigureAwait(false);
@@ -107,9 +112,16 @@ internal static class PeerHttp
         }
 
         var received = await PeerHandshake.ReadSpeakerAsync(input, cancel).ConfigureAwait(false);
-        if (received.Error is not null || !isExpected(received))
+        if (received.Error is { } damage)
         {
-            throw new IOException(received.Error ?? $"another node responded: id {received.Hello.Node:x16}");
+            throw new IOException(damage);
+        }
+
+        var refusal = received.Scope.WhyRefusedBy(scope);
+        if (refusal is not null || !isExpected(received))
+        {
+            var reason = refusal ?? $"another node responded: id {received.Hello.Node:x16}";
+            throw new PeerHttpException($"{reason} ({MemberUrl.WithPort(url)})") { IsOtherNode = true };
         }
 
         if (verdict is PeerVerdict.Introduction)

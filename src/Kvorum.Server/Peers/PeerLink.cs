@@ -263,7 +263,8 @@ internal sealed partial class PeerLink
     {
         try
         {
-            var probe = await PeerHttp.ConnectAsync(url, _transport.Options.Tls, _ => true, _stop.Token)
+            var own = _transport.Options;
+            var probe = await PeerHttp.ConnectAsync(url, own.Tls, own.Scope.Scope, _ => true, _stop.Token)
                 .ConfigureAwait(false);
             await probe.DisposeAsync().ConfigureAwait(false);
         }

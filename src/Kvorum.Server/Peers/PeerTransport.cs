@@ -83,7 +83,8 @@ internal sealed class PeerTransport : ITransport
     /// <summary>Encodes this node's half of a handshake: its hello and the text block that follows.</summary>
     public byte[] SpeakerTo(PeerGate gate, ulong peer, bool isReverse = false) => PeerWire.EncodeSpeaker(
         gate.HelloTo(peer), _clientUrls, isReverse, _options.Identity?.Line,
-        _options.Identity is { } identity ? new DirectoryLine(identity.PeerUrl, gate.Incarnations()) : null);
+        _options.Identity is { } identity ? new DirectoryLine(identity.PeerUrl, gate.Incarnations()) : null,
+        _options.Scope);
 
     /// <summary>The client URLs in the peer's last handshake; empty before the first.</summary>
     public IReadOnlyList<string> ClientUrlsOf(ulong peer) =>
@@ -344,7 +345,7 @@ internal sealed class PeerTransport : ITransport
             return (PeerVerdict.NotReady, "the node is starting or stopping");
         }
 
-        var (verdict, reason) = PeerHandshake.Examine(received.Hello, _options);
+        var (verdict, reason) = PeerHandshake.Examine(received, _options);
         if (verdict is PeerVerdict.OtherCluster
             && _options.Identity?.RespondToOtherCluster(received.Hello) is { } claim)
         {

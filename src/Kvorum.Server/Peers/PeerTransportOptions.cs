@@ -7,6 +7,8 @@ internal sealed record PeerTransportOptions
 
     public required ulong Node { get; init; }
 
+    public ScopeLine Scope { get; init; } = ScopeLine.None;
+
     /// <summary>
     /// The other members at startup. Once <see cref="PeerTransport.SetPeers"/> has been called, its argument replaces
     /// this list, which is then used only to fill in missing details.

@@ -26,6 +26,7 @@ internal enum PeerVerdict : byte
     Replaced = 11,
     Duplicate = 12,
     Foreign = 13,
+    OtherScope = 14,
 }
 
 /// <summary>
@@ -59,9 +60,9 @@ internal static class PeerWire
     /// <param name="isReverse">Whether to append <see cref="ReverseLine"/>.</param>
     public static byte[] EncodeSpeaker(
         in PeerHello hello, string clientUrls, bool isReverse = false, ProcessLine? process = null,
-        DirectoryLine? directory = null)
+        DirectoryLine? directory = null, ScopeLine? scope = null)
     {
-        var lastLines = process?.Text + directory?.Text + (isReverse ? ReverseLine : "");
+        var lastLines = process?.Text + directory?.Text + scope?.Text + (isReverse ? ReverseLine : "");
         var text = EncodeText(VersionLine.Append(clientUrls, hello.Versions, lastLines));
         var bytes = new byte[PeerHello.Bytes + text.Length];
         hello.Encode(bytes);

@@ -16,6 +16,9 @@ internal sealed record ServerContext(
 
     public ConnectionBudget Connections { get; } = new(Gate.Budget, DescriptorBudget.Of(Options));
 
+    /// <inheritdoc cref="SharedAuthority.AdmitsClients"/>
+    public Func<bool> AdmitsClientsAsPeers { get; init; } = () => false;
+
     public NodeStatus Status => Gate.Status;
 
     public NodeMetrics Metrics => Gate.Metrics;

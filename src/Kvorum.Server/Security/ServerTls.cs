@@ -52,8 +52,8 @@ internal sealed class ServerTls : IDisposable
             ? Peers
             : Clients;
 
-    public bool SharesCa() => Clients.Current.Roots is { } clients && Peers.Current.Roots is { } peers
-        && clients.Any(peers.Contains);
+    public bool AdmitsClientsAsPeers() =>
+        SharedAuthority.AdmitsClients(Peers.Files, Clients.Current.Roots, Peers.Current.Roots);
 
     /// <summary>
     /// Returns the active restrictions on certificates, keyed by the command-line flag that sets each one. For a

@@ -182,8 +182,8 @@ public sealed class KvorumOptions
     public TlsFiles PeerTls { get; set; } = new();
 
     /// <summary>
-    /// Allows plaintext for peers and clients on addresses other than loopback. Anybody on that network can then read
-    /// and write the data.
+    /// Allows plaintext for peers and clients, and a peer port without a CA, on addresses other than loopback. Anybody
+    /// on that network can then read and write the data.
     /// </summary>
     public bool AllowInsecure { get; set; }
 

@@ -22,6 +22,7 @@ internal static class OptionCheck
             PeerTls = Resolve(options.PeerTls, TlsFlags.Peers),
         };
         Validate(resolved);
+        SharedAuthority.Check(resolved);
         return resolved;
     }
 
@@ -73,6 +74,7 @@ internal static class OptionCheck
             RefuseClearText("listen-client-urls", options.ListenClientUrls);
             RefuseClearText("listen-client-http-urls", options.ClientPort.HttpUrls);
             RefuseClearText("listen-peer-urls", options.ListenPeerUrls);
+            RefuseUncheckedPeers(options);
         }
     }
 
@@ -275,6 +277,17 @@ internal static class OptionCheck
             Require(url.Scheme == Uri.UriSchemeHttps || IsLoopback(url), option,
                 "an https:// URL or a loopback address, because clear text would let anyone on the network read and "
                 + "write; use https:// with a certificate, or set --allow-insecure when the network is trusted",
+                $"\"{url}\"");
+        }
+    }
+
+    private static void RefuseUncheckedPeers(ServerOptions options)
+    {
+        foreach (var url in options.ListenPeerUrls)
+        {
+            Require(options.PeerTls.TrustedCaPath is not null || IsLoopback(url), "listen-peer-urls",
+                "--peer-trusted-ca-file or a loopback address, because anyone on the network could otherwise act as a "
+                + "peer, and read and write; set --allow-insecure when the network is trusted",
                 $"\"{url}\"");
         }
     }

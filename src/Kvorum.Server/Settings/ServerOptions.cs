@@ -37,6 +37,9 @@ public sealed record ServerOptions
     /// </summary>
     public string InitialClusterToken { get; init; } = "kvorum-cluster";
 
+    /// <summary>Nodes whose scopes differ refuse each other, unless one is empty. It is not stored.</summary>
+    internal string ClusterScope { get; init; } = "";
+
     /// <summary>Client URLs of a running cluster to join at the first start.</summary>
     public IReadOnlyList<Uri> JoinUrls { get; init; } = [];
 
@@ -231,7 +234,7 @@ public sealed record ServerOptions
     /// <summary>The TLS files for https:// URLs in <see cref="ListenPeerUrls"/>, and for connecting to peers.</summary>
     public TlsFiles PeerTls { get; init; } = new();
 
-    /// <summary>Allows plaintext on addresses other than loopback.</summary>
+    /// <summary>Allows plaintext, and a peer port without a CA, on addresses other than loopback.</summary>
     public bool AllowInsecure { get; init; }
 
     /// <summary>Enables fault injection over HTTP. Default: null, which disables it.</summary>

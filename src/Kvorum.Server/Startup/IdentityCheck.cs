@@ -58,7 +58,8 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
             : await KnownMembersAsync(metadata, cancel).ConfigureAwait(false);
         var contacts = Contact.Of(ContactReason.Expected, known)
             .Where(contact => !MemberUrl.IsSameAddress(contact.Url, _address));
-        var all = await IdentityProbe.AskAsync(own, contacts, tls.Peers, cancel).ConfigureAwait(false);
+        var all = await IdentityProbe.AskAsync(own, contacts, tls.Peers, options.ClusterScope, cancel)
+            .ConfigureAwait(false);
         cancel.ThrowIfCancellationRequested();
         var verdicts = all.Select(other => (Other: other, Verdict: IdentityRule.Decide(own, other, all)))
             .Where(one => one.Verdict is not IdentityVerdict.Serve).ToArray();
@@ -106,7 +107,8 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         ];
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         limit.CancelAfter(DuplicateTimeout);
-        var all = await IdentityProbe.AskAsync(own, contacts.Where(one => !IsBound(one.Url)), tls.Peers, limit.Token)
+        var unbound = contacts.Where(one => !IsBound(one.Url));
+        var all = await IdentityProbe.AskAsync(own, unbound, tls.Peers, options.ClusterScope, limit.Token)
             .ConfigureAwait(false);
         cancel.ThrowIfCancellationRequested();
         if (Array.Find(all, other => IdentityRule.Decide(own, other, all) is not IdentityVerdict.Serve) is { } running)

@@ -6,7 +6,7 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class AuthWarnings
 {
-    public static string[]? Of(ServerContext context, StatusSources sources)
+    public static string[]? Of(ServerContext context)
     {
         if (!context.Gate.Auth.IsEnabled)
         {
@@ -17,8 +17,7 @@ internal static class AuthWarnings
         (string Code, bool Applies)[] warnings =
         [
             ("peer-port-open", options.PeerTls.TrustedCaPath is null || options.ListenPeerUrls.Any(IsClearText)),
-            ("peer-ca-shared", options.PeerTls is { AllowedCommonName: null, AllowedHostnames: [] }
-                && sources.SharesCaWithPeers()),
+            ("peer-ca-shared", context.AdmitsClientsAsPeers()),
             ("mirror-open",
                 options.Mirror is { } mirror
                 && MirrorTarget.Parse(mirror) is { Password: null or "", CertificatePath: null }),

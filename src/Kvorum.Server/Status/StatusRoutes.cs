@@ -132,7 +132,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             LimitsHistory = status.LimitsHistory,
             ElectionTimeoutMs = (long)context.Options.ElectionTimeout.TotalMilliseconds,
             PeerRoundTripsMs = RoundTripsOf(status),
-            AuthWarnings = AuthWarnings.Of(context, sources),
+            AuthWarnings = AuthWarnings.Of(context),
             TlsChecks = sources.TlsChecks(),
             SelfCheck = isForRoot ? selfCheck() : selfCheck() with { Shortages = null },
         };

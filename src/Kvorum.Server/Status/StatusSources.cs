@@ -12,9 +12,6 @@ internal sealed class StatusSources(Func<long?> measureDisk)
     private readonly Func<long?> _measureDisk = measureDisk;
     private long _diskFreeBytes = measureDisk() ?? -1;
 
-    /// <summary>Whether the same CA is trusted for both client and peer certificates.</summary>
-    public Func<bool> SharesCaWithPeers { get; init; } = () => false;
-
     public Func<IReadOnlyDictionary<string, long>?> TlsChecks { get; init; } = () => null;
 
     /// <summary>Bytes sent to peers since the process started.</summary>

@@ -121,6 +121,7 @@ public sealed class ServeSettingsTests : IDisposable
     [InlineData("auto-compaction-retention", "h", "30m or 1h30m")]
     [InlineData("auto-compaction-retention", "99999999", "at most 10 years")]
     [InlineData("allow-insecure", "yes", "true or false")]
+    [InlineData("cluster-scope", "a b", "at most 63 ASCII characters, without spaces")]
     [InlineData("log-format", "xml", "text or json")]
     [InlineData("log-level", "loud", "trace, debug, info")]
     public void A_wrong_value_is_named_with_what_was_expected_and_found(string name, string text, string expected)
@@ -272,7 +273,8 @@ public sealed class ServeSettingsTests : IDisposable
             ("advertise-client-urls", "http://10.0.0.1:1"), ("cert-file", "/c"), ("key-file", "/k"),
             ("trusted-ca-file", "/ca"), ("client-cert-auth", "true"), ("peer-cert-file", "/pc"),
             ("peer-key-file", "/pk"), ("peer-trusted-ca-file", "/pca"), ("peer-client-cert-auth", "true"),
-            ("peer-cert-allowed-cn", "peer"))).ToServerOptions();
+            ("peer-cert-allowed-cn", "peer"), ("cluster-scope", "prod"))).ToServerOptions();
+        Assert.Equal("prod", options.ClusterScope);
         Assert.Equal("n1", options.Name);
         Assert.Equal("/tmp/n1", options.DataPath);
         Assert.Equal("t", options.InitialClusterToken);

@@ -101,7 +101,7 @@ public sealed class LoginTests
         await cluster.AdminAsync("user/add", new { name = "client", password = "" }); // As etcd's own tests do.
         await cluster.AdminAsync("user/grant", new { user = "client", role = "app" });
 
-        Assert.Equal("peer-ca-shared", $"{(await cluster.OkAsync(null, "GET /"))?["status"]?["auth_warnings"]?[0]}");
+        Assert.Equal(200, await cluster.StatusAsync(null, "GET /"));
         Assert.Equal(400, await cluster.StatusAsync(null, "POST /v3/maintenance/status", new { }));
         Assert.Equal(401, (await cluster.AskAsync(null, "GET /", null, 1, ("Sec-Fetch-Site", "cross-site"))).Status);
         Assert.Equal(200, await GatewayStatusAsync("/dashboard/v3", "same-origin"));

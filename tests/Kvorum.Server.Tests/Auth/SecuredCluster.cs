@@ -60,7 +60,15 @@ internal sealed class SecuredCluster(TestCluster nodes, Func<ServerOptions, Serv
 
     public async Task StartNodeAsync(int node)
     {
-        var options = change(Nodes.Options(node) with { Auth = new AuthOptions { BcryptCost = 4 } });
+        var usual = Nodes.Options(node);
+        var hasTls = usual.PeerTls.TrustedCaPath is not null;
+        var options = change(usual with
+        {
+            Auth = new AuthOptions { BcryptCost = 4 },
+
+            // Both ports have one CA, so authentication needs allowed names.
+            PeerTls = usual.PeerTls with { AllowedHostnames = hasTls ? ["127.0.0.1"] : [] },
+        });
         Nodes.Servers.Add(await KvorumServer.StartAsync(options, Nodes.Logs, Time, Cancel));
     }
 

@@ -148,12 +148,14 @@ public sealed class ForeignDirectoryTests
         ulong[] ids = [.. Enumerable.Repeat(ulong.MaxValue, 100)];
         var directory = new DirectoryLine(new Uri($"https://host/{new string('p', 499)}"), ids);
         var process = new ProcessLine(1, true, ids[..SplitRecord.ClustersMax]);
+        var scope = new ScopeLine(1, new string('s', ScopeLine.ScopeLengthMax));
 
-        var text = VersionLine.Append("", new(99, 99) { FileFormat = 1 }, process.Text + directory.Text);
+        var text = VersionLine.Append("", new(99, 99) { FileFormat = 1 }, process.Text + directory.Text + scope.Text);
 
         Assert.InRange(text.Length + PeerWire.ReverseLine.Length, 0, PeerLimits.TextBytesMax);
         Assert.Equal(directory.PeerUrl, DirectoryLine.Split(text).Line.PeerUrl);
-        Assert.Equal(ids[..64], DirectoryLine.Split(text).Line.Incarnations);
+        Assert.Equal(ids[..64], DirectoryLine.Split(text).Line.Incarnations); // As release 0.9 reads it.
+        Assert.Equal(scope, ScopeLine.Split(text).Line);
         Assert.Equal(process.SplitClusters, ProcessLine.Split(text).Line.SplitClusters); // As release 0.5 reads it.
     }
 }

@@ -119,6 +119,15 @@ public sealed class OptionCheckTests
             PeerTls = files with { TrustedCaPath = "ca.crt", DemandsCertificate = true },
         };
         OptionCheck.Validate(good);
+        foreach (var unverified in (TlsFiles[])[files, new() { IsSelfSigned = true }])
+        {
+            var open = good with { PeerTls = unverified };
+            var error = Assert.Throws<ArgumentException>(() => OptionCheck.Validate(open));
+            Assert.Matches("^--listen-peer-urls: expected --peer-trusted-ca-file .* --allow-insecure", error.Message);
+            OptionCheck.Validate(open with { AllowInsecure = true });
+            OptionCheck.Validate(open with { ListenPeerUrls = [new Uri("https://127.0.0.1:2380")] });
+        }
+
         Refused(
             good with { PeerTls = new TlsFiles() },
             "--listen-peer-urls: expected --peer-cert-file and --peer-key-file for an https:// URL, found "

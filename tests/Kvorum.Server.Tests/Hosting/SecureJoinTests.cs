@@ -85,7 +85,7 @@ public sealed class SecureJoinTests
             certificates.Issue("root"), TlsFlags.Peers, NullLogger.Instance, TimeProvider.System);
         var url = cluster.Nodes.Servers[0].PeerUrls[0];
         using var http = new HttpClient(MemberClient.NewPeerHandler(
-            (_, cancel) => PeerHttp.ConnectAsync(url, peer, _ => true, cancel)));
+            (_, cancel) => PeerHttp.ConnectAsync(url, peer, "", _ => true, cancel)));
         (string Path, int Status)[] expected =
         [
             ("/v1/members", 200), ("/dashboard/feed", 401), ("/", 401), ("/v1/kv?consistency=local", 404),
