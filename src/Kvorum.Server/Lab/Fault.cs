@@ -62,9 +62,21 @@ internal sealed record Fault
     public bool Names(string node) =>
         Nodes.Contains(node) || From.Contains(node) || To.Contains(node) || Groups.Any(group => group.Contains(node));
 
-    /// <summary>Whether this is a link fault or a partition that affects only links of the given node.</summary>
-    public bool IsOnlyOnLinksOf(string node) => From.SequenceEqual([node]) || To.SequenceEqual([node])
-        || (Groups.Count == 2 && Groups.Any(group => group.SequenceEqual([node])));
+    /// <summary>The part of this fault that affects only other nodes and their links; null if there is none.</summary>
+    public Fault? Without(string node)
+    {
+        var rest = this with
+        {
+            From = Others(From),
+            To = Others(To),
+            Nodes = Others(Nodes),
+            Groups = [.. Groups.Select(Others).Where(group => group.Length > 0)],
+        };
+        var hasLink = rest.From.Any(from => rest.To.Any(to => to != from));
+        return hasLink || rest.Nodes.Count > 0 || rest.Groups.Count > 1 ? rest : null;
+
+        string[] Others(IReadOnlyList<string> names) => [.. names.Where(name => name != node)];
+    }
 
     /// <summary>Whether the fault affects messages from one node to the other.</summary>
     public bool IsOnLink(string from, string to)

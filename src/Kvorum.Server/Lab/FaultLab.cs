@@ -315,7 +315,6 @@ internal sealed class FaultLab : IDisposable
             Owner.Ask("kill", name, faults[0].Owner);
         }
 
-        Faults.End(fault => fault.IsOnlyOnLinksOf(name));
         await ReleaseAsync(name, _ => true).ConfigureAwait(false);
     }
 

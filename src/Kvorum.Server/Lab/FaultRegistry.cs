@@ -93,7 +93,7 @@ internal sealed class FaultRegistry : IDisposable
     {
         lock (_lock)
         {
-            Fault[] ended = [.. Active.Where(fault => fault.Nodes.Contains(node) && applies(fault))];
+            Fault[] ended = [.. Active.Where(fault => fault.Names(node) && applies(fault))];
             if (ended.Length == 0)
             {
                 return;
@@ -103,12 +103,8 @@ internal sealed class FaultRegistry : IDisposable
             Replace(
             [
                 .. All.Select(fault => ended.Contains(fault) ? fault with { HasEnded = true } : fault),
-                .. ended.Where(fault => fault.Nodes.Count > 1).Select(fault => fault with
-                {
-                    Id = $"{_node}-{++_lastNumber}",
-                    Started = now,
-                    Nodes = [.. fault.Nodes.Where(name => name != node)],
-                }),
+                .. ended.Select(fault => fault.Without(node)).OfType<Fault>()
+                    .Select(rest => rest with { Id = $"{_node}-{++_lastNumber}", Started = now }),
             ]);
         }
 
