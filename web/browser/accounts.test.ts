@@ -172,15 +172,15 @@ test('on a phone, the header is whole and a tapped user opens in sight', async (
   await button('Add role').waitFor();
 });
 
-test('Usage says that memory is not stored data, and On call how old its knowledge of a backup is', async () => {
+test('Usage says that memory is not stored data, and On call offers no backup that was moved away', async () => {
   await open('usage');
   await page.getByRole('columnheader', { name: 'Request memory' }).waitFor();
   await page.getByText('It is not stored data').waitFor();
   await page.goto(url('/#/on-call/backups'));
   await page.getByText('snapshot restore').waitFor();
   renameSync(join(directory, 'backups'), join(directory, 'moved'));
-  await page.reload();
-  await page.getByText(/When n1 wrote it .* ago.*does not notice if the file is moved/).waitFor();
+  await page.getByText('The file is no longer in the directory').waitFor();
+  expect(await page.getByText('snapshot restore').count()).toBe(0);
 });
 
 test('the prefix of On call keeps the focus when it is applied', async () => {

@@ -197,7 +197,7 @@ test('a double click writes once, and does not answer the question that it opens
   await page.getByText('version 3').first().waitFor();
   await doubleClick(button('Delete (Del)'));
   await page.getByRole('alertdialog').getByText('It has had 3 versions').waitFor();
-  await answer(page, 'Keep it'); // The second click may have taken the focus, so Enter is not enough.
+  await page.keyboard.press('Enter');
   await page.getByRole('alertdialog').waitFor({ state: 'detached' });
   expect([writes.length, await get('double')]).toEqual([1, 'one']);
 });

@@ -1,9 +1,11 @@
 import type { Locator, Page } from 'playwright-core';
+import { until } from './page';
 
 // What people do with a mouse and a keyboard, and what a network does to their requests.
 
 /** The clicks of a double click at the control's place, whatever is there by the second one. */
 export async function doubleClick(control: Locator, pause = 350): Promise<void> {
+  await until('an enabled control', () => control.isEnabled()); // An earlier action may keep it busy.
   await control.hover();
   const { mouse } = control.page();
   for (const clickCount of [1, 2]) {

@@ -13,6 +13,9 @@ namespace Kvorum.Server;
 internal sealed class BackupSchedule(
     ServerContext context, BackupSettings settings, IDisk disk, TimeProvider time, ILogger logger)
 {
+    /// <summary>How often the node checks that its last backup is still in the directory.</summary>
+    public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
+
     private static readonly TimeSpan RetryMin = TimeSpan.FromSeconds(5);
 
     /// <summary>
@@ -26,8 +29,10 @@ internal sealed class BackupSchedule(
     private readonly BackupDirectory _directory = new(context, settings, disk);
     private readonly BackupWorker _worker = new(time);
     private volatile BackupFile? _last;
+    private volatile BackupFile? _missing;
     private volatile string? _problem;
     private volatile bool _isPostponed;
+    private bool _isLooking;
     private long _failures;
     private TimeSpan _backoff = RetryMin;
 
@@ -44,10 +49,11 @@ internal sealed class BackupSchedule(
     public BackupStatus Status() => new(
         settings.Directory, (long)settings.Interval.TotalSeconds, _last?.Name, (long?)Age?.TotalSeconds, _problem,
         Volatile.Read(ref _failures))
-    { IsPostponed = _isPostponed, SizeBytes = _last?.SizeBytes };
+    { IsPostponed = _isPostponed, IsMissing = _last is { } last && last == _missing, SizeBytes = _last?.SizeBytes };
 
     public async Task RunAsync(CancellationToken stop)
     {
+        using var looks = time.CreateTimer(_ => LookForLast(), null, LookInterval, LookInterval);
         try
         {
             while (true)
@@ -118,6 +124,19 @@ internal sealed class BackupSchedule(
     {
         BackupOwners.RenameOldRecords(settings.Directory);
         _last = _directory.List().Where(file => file.Time <= time.GetUtcNow()).MaxBy(file => file.Time);
+    }
+
+    /// <summary>
+    /// Notes whether the last backup is gone. That does not make a backup due, because a script may move each one away.
+    /// A hung disk holds one thread.
+    /// </summary>
+    private void LookForLast()
+    {
+        if (_last is { } last && !Interlocked.Exchange(ref _isLooking, true))
+        {
+            _missing = File.Exists(Path.Combine(settings.Directory, last.Name)) ? null : last;
+            Volatile.Write(ref _isLooking, false);
+        }
     }
 
     private async Task BackUpAsync(CancellationToken stop)

@@ -21,7 +21,7 @@ internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownRe
         var source = nodes.Where(node => node.Archive is not null)
             .MaxBy(node => (node.Archive?.IsWriting, node.Archive?.Newest?.Time));
         var backups = nodes.Select(node => node.Backup is not { } backup ? null : Document(
-            node, backup, ("restore", backup.File is { } file
+            node, backup, ("restore", backup is { File: { } file, IsMissing: false }
                 ? Command("snapshot", "restore", Path.Combine(backup.Directory, file))
                 : null)));
         return new JsonObject

@@ -13,10 +13,15 @@ internal sealed record BackupStatus(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsPostponed { get; init; }
 
+    /// <summary><see cref="File"/> is no longer in the directory. Releases up to 0.9 do not report it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsMissing { get; init; }
+
     /// <summary>The size of <see cref="File"/>. Releases up to 0.4 do not report it.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? SizeBytes { get; init; }
 
     public string Summary => (AgeSeconds is { } age ? $"last backup {TimeText.Of(age)} ago" : "no backup yet")
+        + (IsMissing ? ", no longer in the directory" : "")
         + (IsPostponed ? "; the next waits for the end of the migration" : "");
 }

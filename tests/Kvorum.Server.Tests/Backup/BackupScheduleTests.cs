@@ -53,6 +53,33 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_backup_that_is_moved_away_is_reported_and_causes_no_further_backup()
+    {
+        await StartAsync();
+        using var stop = new CancellationTokenSource();
+        var schedule = Schedule();
+        var running = schedule.RunAsync(stop.Token);
+        var look = await _clock.NextTimerAsync(BackupSchedule.LookInterval);
+        await _clock.NextTimerAsync(Interval / 2);
+        look();
+        Assert.False(schedule.Status().IsMissing);
+
+        var file = Path.Combine(_path, Assert.Single(Files));
+        File.Move(file, $"{file}.moved");
+        look();
+        await schedule.StepAsync(Cancel);
+        Assert.True(schedule.Status() is { IsMissing: true, Problem: null });
+        Assert.Empty(Directory.GetFiles(_path, "*.db"));
+        Assert.Empty(Findings(schedule.Status()));
+
+        File.Move($"{file}.moved", file);
+        look();
+        Assert.False(schedule.Status().IsMissing);
+        await stop.CancelAsync();
+        await running;
+    }
+
+    [Fact]
     public async Task A_restart_keeps_the_schedule_and_the_age()
     {
         var first = (await DueAgainAsync()).Status().File;

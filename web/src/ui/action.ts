@@ -35,14 +35,18 @@ export function useAction(): Action {
   return useState(createAction)[0];
 }
 
-/** Drops the second click of a double click if the first one has brought another control under the pointer. */
+/**
+ * Drops the second click of a double click if the first one has brought another control under the pointer. Its
+ * `mousedown` is dropped too, because that would move the focus.
+ */
 export function startClickGuard(): void {
   let first: Element | null = null;
-  document.addEventListener('click', (event) => {
+  const guard = (event: MouseEvent) => {
     const control = (event.target as Element).closest('button, a, summary, [role=button], dialog');
     if (event.detail === 1) first = control;
     if (event.detail <= 1 || control === null || control === first) return;
     event.preventDefault();
     event.stopPropagation();
-  }, { capture: true });
+  };
+  for (const type of ['mousedown', 'click'] as const) document.addEventListener(type, guard, { capture: true });
 }

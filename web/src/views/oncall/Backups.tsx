@@ -77,15 +77,11 @@ function ScheduledBackups({ backups }: { backups: Backup[] }) {
   const best = bestBackup(backups);
   return (
     <>
+      {!best && <p role="status">No running node has its last backup in its directory. <code>kvorum backup list DIRECTORY</code> finds older or moved ones.</p>}
       {best && (
         <dl>
-          <dt>Newest written</dt>
+          <dt>Newest</dt>
           <dd>{summaryOf(best)}, on {best.node}. <span class="soft">Every node restores from this one file, so copy it to the others.</span></dd>
-          <dt>Last seen</dt>
-          <dd>
-            When {best.node} wrote it{best.age_seconds !== null && ` ${span(best.age_seconds)} ago`}, or at the node’s start if that was later.{' '}
-            <span class="soft">The node does not notice if the file is moved or deleted, so check that it is still in <KeyName name={keyOfText(best.directory)} />.</span>
-          </dd>
           <Command title="Restore" text={best.restore} />
         </dl>
       )}
@@ -103,7 +99,9 @@ function BackupFacts({ backup }: { backup: Backup }) {
     <>
       <dt>{node}</dt>
       <dd>
-        {file === null ? 'none yet' : summaryOf(backup)}{problem && <> <Badge tone="bad">failing</Badge> {problem}</>}
+        {file === null ? 'none yet' : summaryOf(backup)}
+        {backup.is_missing && <> <Badge tone="warn">gone</Badge> The file is no longer in the directory.</>}
+        {problem && <> <Badge tone="bad">failing</Badge> {problem}</>}
         <p class="soft">every {span(interval)} into <KeyName name={keyOfText(directory)} /></p>
       </dd>
     </>

@@ -73,6 +73,8 @@ export interface Backup {
   file: string | null;
   /** Releases up to 0.4 do not report it. */
   size_bytes?: number;
+  /** The file is no longer in the directory. */
+  is_missing?: boolean;
   age_seconds: number | null;
   problem: string | null;
   restore: string | null;
@@ -90,7 +92,7 @@ export const revisionOf = ({ file }: Backup): number => Number(/-r(\d+)\.db$/.ex
 
 /** The backup with the most writes. A node that was cut off or wiped may have a younger one with fewer. */
 export function bestBackup(backups: readonly Backup[]): Backup | undefined {
-  return backups.filter((one) => one.file !== null)
+  return backups.filter((one) => one.file !== null && !one.is_missing)
     .sort((a, b) => revisionOf(b) - revisionOf(a) || timeOf(b).localeCompare(timeOf(a)))[0];
 }
 
