@@ -28,7 +28,7 @@ internal static class Shop
         }
 
         var app = builder.Build();
-        app.MapKvorum(); // The store itself, for curl and other programs: /kvorum/v1/kv/…
+        app.MapKvorum(); // The store itself, at /kvorum/v1/kv/…. Outside Development, it needs RequireAuthorization.
         app.MapHealthChecks("/health");
         MapPrices(app);
         MapSwitches(app);

@@ -1,6 +1,7 @@
 using Kvorum.Embedding.Tests.Running;
 using Kvorum.Node;
 using Kvorum.Server;
+using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
@@ -34,7 +35,8 @@ public sealed class EmbeddedClusterTests
     public async Task A_program_joins_a_cluster_through_the_prefix_of_another_one()
     {
         await using var programs = new ProgramSet(2);
-        await programs.StartAsync(1, options => options.Members.Remove("p2"), app => app.MapKvorum("/admin/store"));
+        await programs.StartAsync(
+            1, options => options.Members.Remove("p2"), app => app.MapKvorum("/admin/store").AllowAnonymous());
         await programs.Kvorum(1).PutTextAsync("colour", "red", Until.Cancel);
 
         await programs.StartAsync(2, options =>

@@ -93,8 +93,8 @@ public sealed class EmbeddedNodeTests
         }
 
         await using var app = builder.Build();
-        app.MapKvorum("/first", "p1");
-        app.MapKvorum("/second", "p2");
+        app.MapKvorum("/first", "p1").AllowAnonymous();
+        app.MapKvorum("/second", "p2").AllowAnonymous();
         await programs.StartAsync(1, app);
         var first = app.Services.GetRequiredKeyedService<IKvorum>("p1");
         var second = app.Services.GetRequiredKeyedService<IKvorum>("p2");

@@ -30,7 +30,7 @@ public sealed class MappedRouteTests
         {
             app.UsePathBase(pathBase);
             app.UseRouting();
-            app.MapKvorum(prefix);
+            app.MapKvorum(prefix).AllowAnonymous();
             app.MapGet("/stock/{item}", (string item) => $"{item}: 3");
         });
         var root = pathBase + prefix.TrimEnd('/');
@@ -51,7 +51,7 @@ public sealed class MappedRouteTests
     public async Task A_browser_gets_the_dashboard_below_the_prefix(string prefix, string withSlash)
     {
         await using var programs = new ProgramSet(1);
-        var app = await programs.StartAsync(1, map: mapped => mapped.MapKvorum(prefix));
+        var app = await programs.StartAsync(1, map: mapped => mapped.MapKvorum(prefix).AllowAnonymous());
         var root = app.Urls.First() + prefix;
         using var browser = new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false });
         browser.DefaultRequestHeaders.Accept.ParseAdd("text/html");
@@ -83,7 +83,7 @@ public sealed class MappedRouteTests
             kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2));
         builder.AddKvorum(options => programs.Configure(1, options));
         await using var app = builder.Build();
-        app.MapKvorum();
+        app.MapKvorum().AllowAnonymous();
         await programs.StartAsync(1, app);
 
         await PutAndGetAsync(new Uri(app.Urls.Single()));

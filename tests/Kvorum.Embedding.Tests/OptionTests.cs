@@ -51,6 +51,11 @@ public sealed class OptionTests
         + "network is trusted, found \"http://192.0.2.1:2379/\".");
 
     [Fact]
+    public async Task A_scope_is_one_word() => await RefusedAsync(
+        options => options.ClusterScope = "a b",
+        "KvorumOptions.ClusterScope: expected at most 63 ASCII characters, without spaces, found \"a b\".");
+
+    [Fact]
     public async Task A_missing_certificate_file_is_named() => await RefusedAsync(
         options => options.PeerTls = new TlsFiles { CertificatePath = "node.crt" },
         "KvorumOptions.PeerTls.CertificatePath: expected KvorumOptions.PeerTls.KeyPath as well, found none.");

@@ -77,7 +77,7 @@ public sealed class TracingTests
         builder.Services.AddSingleton<ILoggerProvider, EnabledLog>();
         builder.AddKvorum(options => programs.Configure(1, options));
         var app = builder.Build();
-        app.MapKvorum();
+        app.MapKvorum().AllowAnonymous();
         app.MapGet("/colour", (IKvorum kvorum) => kvorum.GetTextAsync("colour"));
         await programs.StartAsync(1, app);
         await programs.LeaderAsync();

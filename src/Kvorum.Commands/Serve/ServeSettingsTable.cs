@@ -79,7 +79,7 @@ internal static class ServeSettingsTable
         OfServer("cluster-scope", "TEXT", "Nodes with different scopes refuse each other.", "none",
             (options, text) => options with
             {
-                ClusterScope = ScopeLine.IsValid(text) ? text : throw new FormatException(ScopeLine.Expected),
+                ClusterScope = ScopeName.IsValid(text) ? text : throw new FormatException(ScopeName.Expected),
             }),
         Switch("force-new-cluster", "Make this node's data a new cluster of one.",
             (options, isOn) => options with { ForcesNewCluster = isOn }),

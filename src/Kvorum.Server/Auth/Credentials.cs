@@ -34,6 +34,9 @@ internal readonly struct Credentials(string? header, string? commonName)
     /// <summary>Whether the caller is the embedding application and supplied no credentials.</summary>
     public bool IsApplication { get; private init; }
 
+    /// <summary>Whether the caller is an <see cref="UncheckedCaller"/>.</summary>
+    public bool NeedsAuth { get; private init; }
+
     public bool IsBasic => Header.AsSpan().StartsWith(BasicPrefix, StringComparison.OrdinalIgnoreCase);
 
     public string Token => Header is not null && Header.StartsWith(Bearer + " ", StringComparison.OrdinalIgnoreCase)
@@ -57,6 +60,7 @@ internal readonly struct Credentials(string? header, string? commonName)
         {
             HasCertificate = certificate is not null,
             IsApplication = header is null && http.Features.Get<InProcessCaller>() is not null,
+            NeedsAuth = http.Features.Get<UncheckedCaller>() is not null,
         };
     }
 

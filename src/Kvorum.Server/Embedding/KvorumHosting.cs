@@ -96,8 +96,9 @@ public static class KvorumHosting
     /// The name given to <c>AddKvorum</c>. A named node serves gRPC only on its own client port.
     /// </param>
     /// <returns>
-    /// A builder for conventions on all these routes, such as <c>RequireAuthorization()</c> or <c>RequireHost(…)</c>.
-    /// Without one, or Kvorum's own authentication, anybody who can reach the application can read and write.
+    /// A builder for conventions on these routes, such as <c>RequireAuthorization(…)</c> or <c>AllowAnonymous()</c>.
+    /// Outside the Development environment, they need one of those two, a fallback policy or Kvorum's authentication.
+    /// Otherwise all but the health probes respond with 403.
     /// </returns>
     /// <exception cref="ArgumentException">The prefix is not a valid path.</exception>
     /// <exception cref="InvalidOperationException">No such node is registered.</exception>
@@ -113,12 +114,15 @@ public static class KvorumHosting
         }
 
         var node = NodeOf(endpoints.ServiceProvider, name, nameof(MapKvorum));
+        RequestDelegate handle = endpoints.ServiceProvider.GetRequiredService<IHostEnvironment>().IsDevelopment()
+            ? node.HandleAsync
+            : new MappedAccess(node).HandleAsync;
         var routes = endpoints.MapGroup("");
         var start = new PathString(path);
-        routes.Map($"{path}/{{**rest}}", http => PrefixedRequest.RunAsync(http, start, node.HandleAsync));
+        routes.Map($"{path}/{{**rest}}", http => PrefixedRequest.RunAsync(http, start, handle));
         foreach (var grpc in name is null ? GrpcPaths : [])
         {
-            routes.Map(grpc, node.HandleAsync);
+            routes.Map(grpc, handle);
         }
 
         return routes.ExcludeFromDescription();

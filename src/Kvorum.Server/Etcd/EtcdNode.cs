@@ -18,6 +18,15 @@ internal sealed class EtcdNode(ServerContext context)
 
     public long Revision => Context.Gate.Revision;
 
+    /// <summary>
+    /// Returns the consistency of a read. Started as etcd, a node serves no local read until it has caught up with a
+    /// leader once. etcd serves none before it has joined, and etcd-operator takes one as proof of a member's health.
+    /// </summary>
+    public Consistency ConsistencyOf(bool isSerializable) =>
+        isSerializable && (!Context.Options.IsStartedAsEtcd || Status.IsWarm)
+            ? Consistency.Local
+            : Consistency.Linearizable;
+
     public V3.ResponseHeader Header(long revision)
     {
         var status = Status;

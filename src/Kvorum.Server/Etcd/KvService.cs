@@ -51,10 +51,10 @@ internal sealed class KvService(EtcdNode node)
         // A request with a deduplication session goes through the log even if it is read-only, so that a retry gets the
         // same response.
         var isRead = txn.IsReadOnly && SessionOf(call) is null;
-        await call.ReferIfDetachedAsync(needsLeader: !isRead || !EtcdMapping.IsSerializable(request))
-            .ConfigureAwait(false);
+        var consistency = node.ConsistencyOf(isRead && EtcdMapping.IsSerializable(request));
+        await call.ReferIfDetachedAsync(needsLeader: consistency is not Consistency.Local).ConfigureAwait(false);
         var result = isRead
-            ? await ReadAsync(txn, request, call).ConfigureAwait(false)
+            ? await ReadAsync(txn, request, consistency, call).ConfigureAwait(false)
             : await ProposeAsync(txn, request.CalculateSize(), call).ConfigureAwait(false);
         return EtcdMapping.ToTxnResponse(result, request, node.Header(result.Revision));
     }
@@ -65,11 +65,10 @@ internal sealed class KvService(EtcdNode node)
         return new V3.CompactionResponse { Header = node.Header(result.Revision) };
     }
 
-    private async Task<CommandResult> ReadAsync(Txn txn, V3.TxnRequest request, GrpcCall call)
+    private async Task<CommandResult> ReadAsync(Txn txn, V3.TxnRequest request, Consistency consistency, GrpcCall call)
     {
         node.RequireLeaderIfAsked(call);
         RequireSize(request.CalculateSize(), call);
-        var consistency = EtcdMapping.IsSerializable(request) ? Consistency.Local : Consistency.Linearizable;
         var result = await call.ReadAsync(txn, consistency).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         return result;

@@ -27,8 +27,8 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
     {
         var request = await pipe.ReadOnlyAsync(Parser).ConfigureAwait(false);
         var query = QueryOf(request, call);
-        await call.ReferIfDetachedAsync(needsLeader: !request.Serializable).ConfigureAwait(false);
-        var consistency = request.Serializable ? Consistency.Local : Consistency.Linearizable;
+        var consistency = node.ConsistencyOf(request.Serializable);
+        await call.ReferIfDetachedAsync(needsLeader: consistency is not Consistency.Local).ConfigureAwait(false);
         if (query is { RangeEnd.IsEmpty: false, CountOnly: false, SortTarget: SortTarget.Key }
             && pipe is BudgetedPipe { Counters: var counters } and not SocketPipe)
         {

@@ -262,7 +262,7 @@ internal sealed class GrpcHost
             : $"unknown service {service}";
     }
 
-    private static void Fail(HttpContext http, GrpcStatusCode code, string detail)
+    internal static void Fail(HttpContext http, GrpcStatusCode code, string detail)
     {
         var headers = http.Response.HasStarted ? Trailers(http) : http.Response.Headers;
         if (!http.Response.HasStarted)

@@ -21,6 +21,9 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
     /// <summary>An HTTP/1.1 client that reads its response more slowly than this is disconnected.</summary>
     private static readonly MinDataRate SlowestReader = new(bytesPerSecond: 240, TimeSpan.FromSeconds(5));
 
+    private readonly FrozenSet<string> _probes =
+        HealthRoutes.Of(context).Select(route => route.Path).ToFrozenSet(StringComparer.OrdinalIgnoreCase);
+
     /// <summary>
     /// Builds one handler for all routes. The handler expects paths relative to the node's root. It does not use
     /// ASP.NET Core's endpoint routing, because in an embedding application that routing has already run, to select
@@ -88,6 +91,10 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
         ];
     }
 
+    /// <summary>Whether the handler of <see cref="Build"/> takes the request for a health probe.</summary>
+    public bool IsProbe(HttpRequest request) =>
+        IsFixedMethod(request.Method) && _probes.Contains(WithoutSlash(request.Path.Value ?? ""));
+
     public FixedRoute MetricsRoute() => MetricsRoutes.Of(context, sources, health);
 
     private IEnumerable<FixedRoute> MonitoringRoutes() => HealthRoutes.Of(context).Append(MetricsRoute());
@@ -98,6 +105,9 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
         try
         {
             request.Enter();
+
+            // A monitoring URL may demand no certificate, so it must not let anybody try passwords.
+            http.Features.Set(http.Features.Get<PortFilter>() is { IsMonitoringOnly: true } ? null : request);
             await respond(http).ConfigureAwait(false);
         }
         catch (KvorumException e)

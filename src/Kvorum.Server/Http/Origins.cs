@@ -29,7 +29,7 @@ internal sealed class Origins(ServerContext context)
     /// Adds middleware that handles CORS preflights, sets the CORS headers, and rejects untrusted origins.
     /// </summary>
     public void Use(IApplicationBuilder app) => app.Use(next => http =>
-        IsFromBrowser(http.Request.Headers) ? HandleAsync(http, next) : next(http));
+        MayBeFromBrowser(http.Request.Headers) ? HandleAsync(http, next) : next(http));
 
     /// <summary>
     /// Whether the request comes from a page that this node served under one of its known host names.
@@ -57,6 +57,15 @@ internal sealed class Origins(ServerContext context)
     public static bool IsFromBrowser(IHeaderDictionary headers) => !StringValues.IsNullOrEmpty(headers.Origin)
         || (headers.AcceptLanguage.Count > 0
             && (headers.ContainsKey("Sec-Fetch-Site") || !headers.ContainsKey("Sec-Fetch-Mode")));
+
+    /// <summary>
+    /// Also recognizes a browser that omits Accept-Language, as a privacy setting can make it do. PowerShell's user
+    /// agent only imitates a browser's.
+    /// </summary>
+    private static bool MayBeFromBrowser(IHeaderDictionary headers) =>
+        IsFromBrowser(headers) || headers.ContainsKey("Sec-Fetch-Site")
+        || (headers.UserAgent is [{ } agent, ..] && agent.StartsWith("Mozilla/", StringComparison.Ordinal)
+            && !agent.Contains("PowerShell/", StringComparison.Ordinal));
 
     private Task HandleAsync(HttpContext http, RequestDelegate next)
     {

@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Rest;
 
 namespace Kvorum.Server;
 
@@ -9,7 +10,9 @@ internal static class MetricsPage
 {
     private static readonly NodeRole[] Roles = Enum.GetValues<NodeRole>();
 
-    public static void Write(PrometheusWriter page, ServerContext context, StatusSources sources, SelfReport health)
+    public static void Write(
+        PrometheusWriter page, ServerContext context, StatusSources sources, SelfReport health,
+        TenantVisibility visibility)
     {
         var status = context.Status;
         WriteRaft(page, status, context);
@@ -20,7 +23,7 @@ internal static class MetricsPage
         WriteRequests(page, context.Gate.Requests);
         WriteBudget(page, context);
         MirrorMetrics.Write(page, sources.Mirror?.Current, status.Revision);
-        QuotaMetrics.Write(page, context.Gate);
+        QuotaMetrics.Write(page, context.Gate, visibility);
         VersionMetrics.Write(page, status, context.Members);
         LeaderMetrics.Write(page, status, context.Metrics);
         EtcdMetrics.Write(page, status, context.Gate, sources);

@@ -1,3 +1,5 @@
+using Kvorum.Node;
+using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
@@ -11,9 +13,44 @@ internal static class MetricsRoutes
     private static async Task RespondAsync(
         HttpContext request, ServerContext context, StatusSources sources, SelfReport health)
     {
+        var visibility = await VisibilityOfAsync(request, context.Gate).ConfigureAwait(false);
         request.Response.ContentType = PrometheusWriter.ContentType;
         request.Response.Headers.CacheControl = "no-store";
-        MetricsPage.Write(new PrometheusWriter(request.Response.BodyWriter), context, sources, health);
+        MetricsPage.Write(new PrometheusWriter(request.Response.BodyWriter), context, sources, health, visibility);
         await request.Response.BodyWriter.FlushAsync(request.RequestAborted).ConfigureAwait(false);
+    }
+
+    /// <summary>Decides which quotas' names the caller may see. A failed login only hides them.</summary>
+    private static async ValueTask<TenantVisibility> VisibilityOfAsync(HttpContext http, RequestGate gate)
+    {
+        if (!gate.IsAuthKnown || gate.Quotas is { Prefixes.Count: 0, Users.Count: 0 })
+        {
+            return TenantVisibility.None;
+        }
+
+        if (!gate.Auth.IsEnabled)
+        {
+            return gate.AwaitsAuth ? TenantVisibility.None : TenantVisibility.Open;
+        }
+
+        if (http.Features.Get<ClientRequest>()?.Caller is not { } caller)
+        {
+            return TenantVisibility.None;
+        }
+
+        try
+        {
+            // A valid token or certificate is already verified. An anonymous scrape never waits for a leader.
+            if (caller is { Principal: null, HasCredentials: true })
+            {
+                await caller.CheckAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);
+            }
+
+            return caller.User is null ? TenantVisibility.None : new(caller);
+        }
+        catch (KvorumException)
+        {
+            return TenantVisibility.None;
+        }
     }
 }

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
+using Kvorum.Server.Rest;
 
 namespace Kvorum.Server;
 
@@ -19,16 +20,21 @@ internal static class QuotaMetrics
     /// <summary>The approximate length of a sample line, excluding the prefix or user name.</summary>
     private const int SampleCharacters = 64;
 
-    public static void Write(PrometheusWriter page, RequestGate gate)
+    /// <summary>
+    /// Writes the series of all quotas. One whose name the caller may not see is labelled with its position instead, so
+    /// that alerts still work. A hash of the name could be guessed.
+    /// </summary>
+    public static void Write(PrometheusWriter page, RequestGate gate, TenantVisibility visibility)
     {
         var quotas = gate.Quotas;
         var users = quotas.Users.Count > 0 ? TenantUse.ByUser(gate) : [];
-        var all = quotas.Prefixes.SelectMany(use => SeriesOf(use.Quota, limit => TenantUse.Of(use, limit)))
-            .Concat(quotas.Users.SelectMany(quota => SeriesOf(quota, limit =>
+        var all = quotas.Prefixes.SelectMany((use, i) => SeriesOf(use.Quota, i, limit => TenantUse.Of(use, limit)))
+            .Concat(quotas.Users.SelectMany((quota, i) => SeriesOf(quota, i, limit =>
                 quota.User.Length == 0 ? null : (users.GetValueOrDefault(quota.User) ?? new(quota.User)).Of(limit))))
             .OrderByDescending(series => (series.Used ?? 0) / Math.Max(1, series.Max)).ToList();
         var charactersLeft = CharactersMax;
-        var shown = all.Select(series => (Series: series, Label: LabelOf(series.Quota)))
+        var shown = all
+            .Select(one => (Series: one, Label: IsVisible(one.Quota) ? LabelOf(one.Quota) : $"hidden-{one.Index + 1}"))
             .TakeWhile(one => TryReserve(one.Label.Length))
             .ToLookup(one => one.Series.Quota is PrefixQuota ? "prefix" : "user");
 
@@ -39,6 +45,10 @@ internal static class QuotaMetrics
         page.Gauge(
             "kvorum_quota_limits_omitted", "Limits left out, the least used, to keep this page small.",
             all.Count - shown.Sum(kind => kind.Count()));
+
+        bool IsVisible(Quota quota) => quota is PrefixQuota prefix
+            ? visibility.HasPrefix(prefix.Prefix)
+            : quota is UserQuota { User: var user } && (user.Length == 0 || visibility.HasUser(user));
 
         bool TryReserve(int labelLength)
         {
@@ -59,9 +69,9 @@ internal static class QuotaMetrics
         }
     }
 
-    private static IEnumerable<Series> SeriesOf(Quota quota, Func<string, double?> used) => QuotaLimits.Of(quota)
-        .Where(limit => limit.Max is not null)
-        .Select(limit => new Series(quota, limit.Name, limit.Max ?? 0, used(limit.Name)));
+    private static IEnumerable<Series> SeriesOf(Quota quota, int index, Func<string, double?> used) =>
+        QuotaLimits.Of(quota).Where(limit => limit.Max is not null)
+            .Select(limit => new Series(quota, index, limit.Name, limit.Max ?? 0, used(limit.Name)));
 
     /// <summary>
     /// Returns the Prometheus label value for a quota. Label values must be valid UTF-8 and distinct, so percent signs,
@@ -94,5 +104,5 @@ internal static class QuotaMetrics
         return label.ToString();
     }
 
-    private sealed record Series(Quota Quota, string Resource, long Max, double? Used);
+    private sealed record Series(Quota Quota, int Index, string Resource, long Max, double? Used);
 }

@@ -7,22 +7,14 @@ namespace Kvorum.Server;
 /// <param name="Scope">The value of --cluster-scope; empty if it is not set.</param>
 internal sealed record ScopeLine(ulong TokenHash, string Scope)
 {
-    /// <summary>The longest name of a Kubernetes namespace. With it, a handshake's text still fits its limit.</summary>
-    public const int ScopeLengthMax = 63;
-
     private const string Prefix = "\nscope ";
 
     public static ScopeLine None { get; } = new(0, "");
-
-    public static string Expected { get; } = $"at most {ScopeLengthMax} ASCII characters, without spaces";
 
     public string Text => TokenHash == 0 ? "" : $"{Prefix}{TokenHash:x16} {Scope}".TrimEnd(' ');
 
     public static ScopeLine Of(ServerOptions options) =>
         new(ServerIdentity.NodeId(options.InitialClusterToken, ""), options.ClusterScope);
-
-    public static bool IsValid(string scope) =>
-        scope.Length <= ScopeLengthMax && !scope.AsSpan().ContainsAnyExceptInRange('!', '~');
 
     /// <returns>
     /// The handshake text before the "scope" line, and the parsed line. If that line is missing or invalid, the whole
@@ -32,7 +24,7 @@ internal sealed record ScopeLine(ulong TokenHash, string Scope)
         text.Split(Prefix, 2) is [var before, var rest]
         && rest.Split('\n')[0].Split(' ') is [var hash, .. var words]
         && SplitRecord.Parse([hash]) is [var token]
-        && words.FirstOrDefault("") is var scope && IsValid(scope)
+        && words.FirstOrDefault("") is var scope && ScopeName.IsValid(scope)
             ? (before, new(token, scope))
             : (text, None);
 

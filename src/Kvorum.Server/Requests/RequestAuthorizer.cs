@@ -86,8 +86,8 @@ internal sealed class RequestAuthorizer : IDisposable
     /// </summary>
     public AuthUser? User => Auth is { IsEnabled: true } state ? Principal?.UserIn(state, _gate.Budget.Time) : null;
 
-    /// <inheritdoc cref="RequestGate.AwaitsAuth"/>
-    public bool AwaitsAuth => _gate.AwaitsAuth;
+    /// <summary>Whether a network caller is refused while authentication is off.</summary>
+    public bool AwaitsAuth => _gate.AwaitsAuth || _credentials.NeedsAuth;
 
     /// <summary>
     /// Cancelled when the caller loses the access that the request requires, for example because its token was revoked.
@@ -209,7 +209,7 @@ internal sealed class RequestAuthorizer : IDisposable
     {
         if (Auth is not { IsEnabled: true } state)
         {
-            return _gate.AwaitsAuth && !_credentials.IsApplication && !_gate.Tokens.IsRecovery(_credentials)
+            return AwaitsAuth && !_credentials.IsApplication && !_gate.Tokens.IsRecovery(_credentials)
                 ? Refusal.AuthRequired
                 : Refusal.None;
         }

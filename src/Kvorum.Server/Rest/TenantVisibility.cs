@@ -18,10 +18,13 @@ internal sealed class TenantVisibility
         _user = caller.User;
     }
 
-    private TenantVisibility() => _isOpen = true;
+    private TenantVisibility(bool isOpen) => _isOpen = isOpen;
 
     /// <summary>An instance that may see everything, as when authentication is off.</summary>
-    public static TenantVisibility Open { get; } = new();
+    public static TenantVisibility Open { get; } = new(isOpen: true);
+
+    /// <summary>An instance that may see nothing.</summary>
+    public static TenantVisibility None { get; } = new(isOpen: false);
 
     /// <inheritdoc cref="AuthUser.Readable"/>
     public IEnumerable<KeyPermission> Readable => _isOpen ? AllKeys : _user?.Readable ?? [];

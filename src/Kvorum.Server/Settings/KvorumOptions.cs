@@ -58,6 +58,12 @@ public sealed class KvorumOptions
     public string ClusterToken { get; set; } = Defaults.InitialClusterToken;
 
     /// <summary>
+    /// Separates clusters whose other settings are equal, such as one manifest in two Kubernetes namespaces. Nodes with
+    /// different scopes refuse each other. It is not stored, so a running cluster can get one. Default: none.
+    /// </summary>
+    public string? ClusterScope { get; set; }
+
+    /// <summary>
     /// URLs on which the node serves clients itself, independently of the application's web server. They accept
     /// HTTP/1.1 and HTTP/2, with or without TLS, as <c>kvorum serve</c> does. Default: empty, so clients use the
     /// application's ports (<c>MapKvorum</c>).
@@ -222,6 +228,7 @@ public sealed class KvorumOptions
         ["initial-cluster"] = nameof(Members),
         ["initial-cluster-state"] = nameof(IsExistingCluster),
         ["initial-cluster-token"] = nameof(ClusterToken),
+        ["cluster-scope"] = nameof(ClusterScope),
         ["join"] = nameof(JoinUrls),
         ["listen-client-urls"] = nameof(ClientUrls),
         ["advertise-client-urls"] = nameof(AdvertiseClientUrls),
@@ -265,6 +272,7 @@ public sealed class KvorumOptions
         Engine = Engine,
         ListenClientUrls = [.. ClientUrls],
         InitialClusterToken = ClusterToken,
+        ClusterScope = ClusterScope ?? "",
         IsExistingCluster = IsExistingCluster,
         HeartbeatInterval = HeartbeatInterval,
         ElectionTimeout = ElectionTimeout,

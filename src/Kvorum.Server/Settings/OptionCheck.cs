@@ -168,6 +168,8 @@ internal static class OptionCheck
             ValidateUrls(Option, [member.PeerUrl], mayBeAnyPort: members.Count == 1);
         }
 
+        Require(ScopeName.IsValid(options.ClusterScope), "cluster-scope", ScopeName.Expected,
+            $"\"{options.ClusterScope}\"");
         RequireUnique(Option, "different names", members.Select(member => member.Name));
         RequireUnique(Option, "different peer URLs",
             members.Select(member => member.PeerUrl)

@@ -60,9 +60,9 @@ internal sealed class ProgramSet : IAsyncDisposable
     }
 
     /// <summary>A program that listens on a free port and logs nothing; not built yet.</summary>
-    public static WebApplicationBuilder NewBuilder()
+    public static WebApplicationBuilder NewBuilder(string? environment = null)
     {
-        var builder = WebApplication.CreateSlimBuilder();
+        var builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions { EnvironmentName = environment });
         builder.Logging.ClearProviders();
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         return builder;
@@ -78,7 +78,7 @@ internal sealed class ProgramSet : IAsyncDisposable
             options?.Invoke(chosen);
         });
         var app = builder.Build();
-        (map ?? (mapped => mapped.MapKvorum()))(app);
+        (map ?? (mapped => mapped.MapKvorum().AllowAnonymous()))(app);
         await StartAsync(program, app);
         return app;
     }

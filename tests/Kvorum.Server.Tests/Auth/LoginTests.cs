@@ -98,6 +98,7 @@ public sealed class LoginTests
             1, options => options with { ClientTls = options.ClientTls with { DemandsCertificate = true } },
             certificates: certificates);
         Assert.Equal(403, await cluster.StatusAsync(null, "GET /"));
+        Assert.Equal(403, await GatewayStatusAsync("/dashboard/v3", "same-origin")); // The name is no user's yet.
         await cluster.AdminAsync("user/add", new { name = "client", password = "" }); // As etcd's own tests do.
         await cluster.AdminAsync("user/grant", new { user = "client", role = "app" });
 

@@ -51,6 +51,37 @@ public sealed class UnknownRulesTests
     }
 
     [Fact]
+    public async Task Started_as_etcd_a_node_serves_local_reads_only_once_it_has_met_a_leader()
+    {
+        var isEtcd = false;
+        await using var cluster = await StartAsync(
+            2, options => options with { IsStartedAsEtcd = isEtcd && options.Name == "n1" }, enables: false);
+        await cluster.Nodes.Servers[1].StopAsync();
+        await cluster.Nodes.Servers[0].StopAsync();
+        await cluster.StartNodeAsync(1);
+        Assert.Equal("200 200", string.Join(' ', await ReadAsync(Wait.Usual)));
+
+        isEtcd = true;
+        await cluster.Nodes.Servers[^1].StopAsync();
+        await cluster.StartNodeAsync(1);
+        Assert.All(await ReadAsync(TimeSpan.FromMilliseconds(300)), status => Assert.InRange(status, 503, 504));
+        Assert.Equal(200, await cluster.StatusAsync(null, "GET /livez"));
+        Assert.Equal(200, await cluster.StatusAsync(null, "GET /health?serializable=true"));
+        Assert.Equal(404, await cluster.StatusAsync(null, "GET /v1/kv/secret?consistency=local"));
+
+        await cluster.StartNodeAsync(2);
+        await cluster.Nodes.GetUntilAsync(1, "/readyz", 200);
+        await cluster.Nodes.Servers[^2].Context.Gate.WarmedUp!.WaitAsync(Wait.Usual, Cancel); // It is a real node.
+        await cluster.Nodes.Servers[^1].StopAsync();
+        Assert.Equal("200 200", string.Join(' ', await ReadAsync(Wait.Usual)));
+
+        Task<int[]> ReadAsync(TimeSpan timeout) => Task.WhenAll(Reads
+            .Where(read => read.Line.StartsWith("POST /v3/kv/", StringComparison.Ordinal))
+            .Select(async read => (await cluster.AskAsync(
+                null, read.Line, read.Body, 1, ("grpc-timeout", $"{timeout.TotalMilliseconds}m"))).Status));
+    }
+
+    [Fact]
     public async Task What_a_wiped_node_admitted_before_it_met_a_leader_is_judged_by_the_copied_rules()
     {
         await using var cluster = await StartAsync(3, Patient);

@@ -70,6 +70,9 @@ public sealed class EtcdBrowserTests : IAsyncLifetime
             (403, "evil.example", [("Accept-Language", ""), ("User-Agent", "curl/8.0")]), // As a page may change them.
             (403, "evil.example", [("Accept-Language", "en"), ("Sec-Fetch-Mode", "cors"), ("Sec-Fetch-Site", "none")]),
             (403, "evil.example", [("Origin", "http://evil.example")]),
+            (403, "evil.example", [("User-Agent", "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Firefox/140.0")]),
+            (403, "evil.example", [("Sec-Fetch-Site", "same-origin"), ("User-Agent", "curl/8.0")]),
+            (200, "ops.example:2379", [("User-Agent", "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Firefox/140.0")]),
             (200, "ops.example:2379", [("Accept-Language", "en")]),
             (200, "LOCALHOST:2379", [("Accept-Language", "en")]),
             (200, "[::1]:2379", [("Accept-Language", "en")]),

@@ -148,7 +148,7 @@ public sealed class ForeignDirectoryTests
         ulong[] ids = [.. Enumerable.Repeat(ulong.MaxValue, 100)];
         var directory = new DirectoryLine(new Uri($"https://host/{new string('p', 499)}"), ids);
         var process = new ProcessLine(1, true, ids[..SplitRecord.ClustersMax]);
-        var scope = new ScopeLine(1, new string('s', ScopeLine.ScopeLengthMax));
+        var scope = new ScopeLine(1, new string('s', ScopeName.LengthMax));
 
         var text = VersionLine.Append("", new(99, 99) { FileFormat = 1 }, process.Text + directory.Text + scope.Text);
 

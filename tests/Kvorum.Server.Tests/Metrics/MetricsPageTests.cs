@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using Kvorum.Node;
+using Kvorum.Server.Rest;
 using Kvorum.Server.Tests.Health;
 using Microsoft.AspNetCore.Http;
 
@@ -147,7 +148,7 @@ public sealed partial class MetricsPageTests
         var context = FakeKvorum.Context(kvorum, metrics);
         context.Gate.Requests.Count(new PathString("/keys/a"), 204);
         var sources = new StatusSources(() => null) { OutgoingFramesDropped = () => 4 };
-        MetricsPage.Write(new PrometheusWriter(output), context, sources, SelfReport.Empty);
+        MetricsPage.Write(new PrometheusWriter(output), context, sources, SelfReport.Empty, TenantVisibility.Open);
         return Encoding.UTF8.GetString(output.WrittenSpan);
     }
 

@@ -141,6 +141,40 @@ public sealed class QuotaRouteTests
     }
 
     [Fact]
+    public async Task Metrics_name_only_the_quotas_that_the_caller_may_see()
+    {
+        var monitoring = new Uri($"http://127.0.0.1:{FreePorts.Block(1)}");
+        await using var cluster = await StartAsync(
+            1, options => options with { ClientPort = options.ClientPort with { MetricsUrls = [monitoring] } });
+        foreach (var quota in (string[])[$"{OfPrefix}app/", $"{OfPrefix}secret/"])
+        {
+            await cluster.OkAsync(Root, $"PUT {quota}", new { keys = 5 });
+        }
+
+        foreach (var quota in (string[])[$"{OfUser}alice", $"{OfUser}bob"])
+        {
+            await cluster.OkAsync(Root, $"PUT {quota}", new { leases = 5 });
+        }
+
+        const string Hidden = "hidden-1 hidden-2 hidden-1 hidden-2";
+        (string? Caller, string Names)[] cases =
+        [
+            (null, Hidden), (Basic("root", "wrong"), Hidden), ("Bearer wrong", Hidden),
+            (Alice, "app/ hidden-2 alice hidden-2"), (await cluster.LogInAsync("root"), "app/ secret/ alice bob"),
+        ];
+        foreach (var (caller, names) in cases)
+        {
+            Assert.Equal(names, LabelsIn((await cluster.AskAsync(caller, "GET /metrics")).Text));
+        }
+
+        cluster.Nodes.Http.DefaultRequestHeaders.TryAddWithoutValidation("Authorization", Root);
+        Assert.Equal(Hidden, LabelsIn(await cluster.Nodes.Http.GetStringAsync(new Uri(monitoring, "metrics"), Cancel)));
+
+        static string LabelsIn(string page) => string.Join(' ', page.Split('\n')
+            .Where(line => line.Contains("_limit{", StringComparison.Ordinal)).Select(line => line.Split('"')[1]));
+    }
+
+    [Fact]
     public async Task Any_prefix_stays_text_in_metrics_and_the_audit_log()
     {
         using var directory = new TemporaryDirectory();
@@ -151,7 +185,7 @@ public sealed class QuotaRouteTests
         await cluster.OkAsync(Root, $"PUT {OfPrefix}%22%5C%0A%FF%25%C3%A9", new { bytes = 5 });
         await cluster.OkAsync(Root, $"PUT {OfUser}a%22b", new { leases = 2, work = long.MaxValue });
         await cluster.OkAsync(Root, "DELETE /v1/quotas/default");
-        var metrics = (await cluster.AskAsync(null, "GET /metrics")).Text;
+        var metrics = (await cluster.AskAsync(Root, "GET /metrics")).Text;
         await cluster.Nodes.Servers[0].StopAsync();
 
         Assert.Contains("""kvorum_quota_prefix_limit{prefix="\"\\%0A%FF%25é",resource="bytes"} 5""", metrics);

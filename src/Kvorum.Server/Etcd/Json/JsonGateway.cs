@@ -18,7 +18,7 @@ internal sealed class JsonGateway
     /// </summary>
     private const string TokenProtocol = "Bearer";
 
-    private static readonly (string Path, string Method)[] Paths =
+    internal static readonly (string Path, string Method)[] Paths =
     [
         ("kv/range", "/etcdserverpb.KV/Range"),
         ("kv/put", "/etcdserverpb.KV/Put"),
