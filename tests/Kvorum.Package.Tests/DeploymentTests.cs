@@ -185,6 +185,7 @@ public sealed class DeploymentTests(PackageFeed feed) : IDisposable
         foreach (var shop in _shops)
         {
             await Wait.UntilAsync("the error", Wait.Usual, () => shop.Log.Contains("started without data that its"));
+            await shop.GetAsync("/deliveries/dead", HttpStatusCode.ServiceUnavailable);
             Assert.Equal("Degraded", await shop.GetAsync("/health"));
             Assert.Equal(2, Regex.Count(shop.Log, "has no data in"));
         }

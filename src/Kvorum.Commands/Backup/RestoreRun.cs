@@ -141,9 +141,7 @@ internal sealed class RestoreRun
 
     private static string RevisionAdvice(EtcdImportResult result, long? bump, ArchiveExport? export) =>
         bump is null
-            ? "When the cluster starts, it raises the revision above all earlier ones, by its leader's clock. If "
-                + "members still run from an earlier restore of this backup, stop them all first, or this node only "
-                + "catches up with them."
+            ? "When the cluster starts, it raises the revision above all earlier ones, by its leader's clock."
         : result.Revision < export?.HighestRevision
             ? $"Warning: revisions continue from {Text(result.Revision)}, but the archive shows them used up to "
                 + $"{Text(export.HighestRevision)}. Unless clients never saw those, or other nodes of this restore "

@@ -117,6 +117,11 @@ public static class EtcdImport
         using var content = new SnapshotContent(
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
         var metadata = MemberMetadata.Initial(options, import.NameOf(content.Hash, options.InitialCluster.Count));
+        if (import.JumpsAtStart)
+        {
+            RepeatedRestore.RefuseAsync(options, metadata, import.Cancel).GetAwaiter().GetResult();
+        }
+
         return Fill(target, options, content, metadata with { UsedRevision = import.UsedRevision }, import);
     }
 

@@ -112,6 +112,40 @@ public sealed class RevisionJumpTests
     }
 
     [Fact]
+    public async Task A_late_member_is_restored_but_none_twice_beside_the_running_ones()
+    {
+        await using var cluster = new TestCluster(3);
+        var backup = await ReplacedClusterTests.WriteAndStopAsync(cluster);
+        RestoreMember(1);
+        RestoreMember(2);
+        var early = await Task.WhenAll(cluster.StartAsync(cluster.Options(1)), cluster.StartAsync(cluster.Options(2)));
+        RestoreMember(3);
+        var late = await cluster.StartAsync(cluster.Options(3));
+        await late.Node.PutTextAsync("later", "1", Cancel);
+        await Task.WhenAll(early.Select(server => server.Node.GetTextAsync("later", cancel: Cancel)));
+        await late.StopAsync();
+
+        var refusal = Assert.Throws<IOException>(() => RestoreMember(3));
+        Assert.Contains("still runs from an earlier restore", refusal.Message, StringComparison.Ordinal);
+
+        await Task.WhenAll(early.Select(server => server.StopAsync()));
+        Array.ForEach([1, 2, 3], RestoreMember);
+        await cluster.StartAllAsync();
+        Assert.Null(await cluster.Servers[^1].Node.GetTextAsync("later", cancel: Cancel));
+
+        void RestoreMember(int number)
+        {
+            var options = cluster.Options(number);
+            if (Directory.Exists(options.DataPath))
+            {
+                Directory.Delete(options.DataPath, recursive: true);
+            }
+
+            EtcdImport.Run(options, backup, Restore);
+        }
+    }
+
+    [Fact]
     public async Task An_archive_with_revisions_ahead_of_the_clock_is_passed()
     {
         const long Used = RevisionJump.ClockRevisionMax;
