@@ -96,7 +96,11 @@ internal static class Recovery
             .GetAsyncEnumerator();
         await deployment.EtcdctlAsync("put", "moved/before", "1");
         Assert.True(await watch.MoveNextAsync());
+
+        // A node that sees its space shrink starts a flush, and RocksDB exits if the filler takes that flush's room.
+        member.Process.Signal(KvorumProcess.SigStop);
         disk.Fill();
+        member.Process.Signal(KvorumProcess.SigCont);
         using var healthy = deployment.Credentials.Connect(Credentials.Root, [members[0].ClientUrl]);
         await Wait.UntilAsync("the warning", Wait.Usual, async () =>
         {
