@@ -40,7 +40,7 @@ internal static class RepeatedRestore
         {
             using var tls = new LiveCredentials(
                 options.PeerTls, TlsFlags.Peers, NullLogger.Instance, TimeProvider.System);
-            return await PeerHttp.IdentifyAsync(url, tls, cancel).ConfigureAwait(false);
+            return await PeerHttp.IdentifyAsync(url, tls, options.ClusterScope, cancel).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or ArgumentException)
         {
