@@ -89,8 +89,8 @@ if (!OperatingSystem.IsLinux())
     return 2;
 }
 
-// Every third seed takes no turn, so the turn is independent of what even and odd seeds choose.
-string[] allTurns = ["wine", "chart"];
+// With three turns, the turn is independent of what even and odd seeds choose.
+string[] allTurns = ["wine", "chart", "machines"];
 var seed = ReadSeed();
 var turns = Environment.GetEnvironmentVariable("KVORUM_TEST_TURNS")?.Split(' ', StringSplitOptions.RemoveEmptyEntries)
     ?? (isLong || asked.Count > 0 ? allTurns : [.. allTurns.Skip((seed ?? 0) % 3).Take(1)]);
