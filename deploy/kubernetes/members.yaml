@@ -8,6 +8,8 @@ metadata:
   annotations:
     kvorum/chart: "kvorum"
     kvorum/restore: "none"
+    kvorum/auth: "kvorum-root"
+    kvorum/tls.peer: "kvorum-peers"
 data:
   KVORUM_INITIAL_CLUSTER: >-
-    kvorum-0=http://kvorum-0.kvorum-nodes:2380,kvorum-1=http://kvorum-1.kvorum-nodes:2380,kvorum-2=http://kvorum-2.kvorum-nodes:2380
+    kvorum-0=https://kvorum-0.kvorum-nodes:2380,kvorum-1=https://kvorum-1.kvorum-nodes:2380,kvorum-2=https://kvorum-2.kvorum-nodes:2380

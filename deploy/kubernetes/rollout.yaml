@@ -64,7 +64,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
-          args: [rollout, kvorum, --until=1-55965e5ab1]
+          args: [rollout, kvorum, --until=1-e5fc2433a2]
           resources: { requests: { cpu: 50m, memory: 128Mi }, limits: { cpu: 100m, memory: 128Mi } }
       containers:
         - name: rollout

@@ -4,7 +4,7 @@ kind: StatefulSet
 metadata:
   name: kvorum
   labels: { app.kubernetes.io/name: kvorum }
-  annotations: { kvorum/revision: "1-55965e5ab1" }
+  annotations: { kvorum/revision: "1-e5fc2433a2" }
 spec:
   replicas: 3 # Must match the ConfigMap kvorum-members.
   serviceName: kvorum-nodes
@@ -59,6 +59,8 @@ spec:
             - name: POD_NAMESPACE
               valueFrom:
                 fieldRef: { fieldPath: metadata.namespace }
+            - { name: KVORUM_USER, value: root }
+            - { name: KVORUM_PASSWORD_FILE, value: /etc/kvorum/auth/password }
             - name: KVORUM_ENDPOINTS
               value: http://127.0.0.1:2379
             - name: KVORUM_ADVERTISE_CLIENT_URLS
@@ -67,18 +69,31 @@ spec:
               value: "true"
             - name: KVORUM_AUTO_JOIN
               value: "true"
+            - name: KVORUM_CLUSTER_SCOPE
+              value: "$(POD_NAMESPACE)"
             - name: KVORUM_INITIAL_ADVERTISE_PEER_URLS
-              value: "http://$(KVORUM_NAME).kvorum-nodes:2380"
+              value: "https://$(KVORUM_NAME).kvorum-nodes:2380"
             - name: KVORUM_LISTEN_CLIENT_URLS
               value: "http://0.0.0.0:2379"
             - name: KVORUM_LISTEN_METRICS_URLS
               value: "http://0.0.0.0:2381"
             - name: KVORUM_LISTEN_PEER_URLS
-              value: "http://0.0.0.0:2380"
+              value: "https://0.0.0.0:2380"
+            - name: KVORUM_PEER_CERT_FILE
+              value: "/etc/kvorum/peer/tls.crt"
+            - name: KVORUM_PEER_CLIENT_CERT_AUTH
+              value: "true"
+            - name: KVORUM_PEER_KEY_FILE
+              value: "/etc/kvorum/peer/tls.key"
+            - name: KVORUM_PEER_TRUSTED_CA_FILE
+              value: "/etc/kvorum/peer/ca.crt"
+            - name: KVORUM_ROOT_PASSWORD_FILE
+              value: "/etc/kvorum/auth/password"
           # Replaying a large log may take ten minutes.
           startupProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 2
+            timeoutSeconds: 1
             failureThreshold: 300
           # A removed member stops listening, and must not be restarted before its pod is deleted.
           livenessProbe:
@@ -103,8 +118,14 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/kvorum }
             - { name: kvorum-tmp, mountPath: /tmp }
+            - { name: auth, mountPath: /etc/kvorum/auth, readOnly: true }
+            - { name: peer-tls, mountPath: /etc/kvorum/peer, readOnly: true }
       volumes:
         - { name: kvorum-tmp, emptyDir: {} }
+        - name: auth
+          secret: { secretName: "kvorum-root", items: [{ key: "password", path: password }], defaultMode: 288 }
+        - name: peer-tls
+          secret: { secretName: "kvorum-peers", defaultMode: 288 }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -38,6 +38,9 @@ internal sealed class Sandbox : IDisposable
     /// <summary>The factor by which waits are longer, for commands that reach emulated machines.</summary>
     public int Slowdown { get; }
 
+    /// <summary>The arguments with which nsenter enters it.</summary>
+    public string[] Entry => ["--target", _pid, "--net", "--mount", "--pid"];
+
     /// <summary>Skips the test, with the reason, where no such machine can be made.</summary>
     /// <param name="environment">For all commands.</param>
     public static Sandbox Start(IReadOnlyDictionary<string, string> environment, int slowdown = 1)
@@ -82,7 +85,7 @@ internal sealed class Sandbox : IDisposable
 
     /// <summary>Starts a program there. It is the only child of the returned process.</summary>
     public KvorumProcess Start(IEnumerable<string> command) =>
-        KvorumProcess.Start("nsenter", ["--target", _pid, "--net", "--mount", "--pid", .. command], _environment);
+        KvorumProcess.Start("nsenter", [.. Entry, .. command], _environment);
 
     /// <summary>How this process reaches one of its paths.</summary>
     public string Outside(string path) => $"/proc/{_pid}/root{path}";
@@ -101,6 +104,6 @@ internal sealed class Sandbox : IDisposable
     private Task<(int Code, string Output)> EnterAsync(string line) => Tool.TryRunAsync(
         Slowdown * CommandLimit,
         "nsenter",
-        ["--target", _pid, "--net", "--mount", "--pid", "bash", "-c", $"cd '{Repository.Root}' && {line}"],
+        [.. Entry, "bash", "-c", $"cd '{Repository.Root}' && {line}"],
         _environment);
 }

@@ -66,7 +66,10 @@ internal sealed class ReleaseFiles(string folder) : IDisposable
         Assert.Equal(Enumerable.Repeat(version, 4), reported.Split('\n'));
         Assert.Equal(
             version.Contains("-dev") ? "latest" : version,
-            await RunAsync("""helm template release/*.tgz | sed -nE 's/^ +image: ".*:(.*)"/\1/p' | uniq"""));
+            await RunAsync("""
+                helm template release/*.tgz --set auth.open=true,tls.peer.open=true,settings.engine=rocksdb |
+                  sed -nE 's/^ +image: ".*:(.*)"/\1/p' | uniq
+                """));
 
         await RunAsync("""
             mkdir unpacked

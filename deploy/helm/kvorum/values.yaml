@@ -17,7 +17,6 @@ image:
   # Names of Secrets with registry credentials.
   pullSecrets: []
 
-# Give a new release its own `initial-cluster-token`, such as its namespace. Never add, change or remove it later.
 # Other settings of `kvorum serve` by flag name, such as `{engine: rocksdb}`. Those that the chart sets are refused.
 settings: {}
 
@@ -38,13 +37,17 @@ tls:
     # Refuse clients without a certificate from `ca.crt`.
     requireCertificate: false
   peer:
-    # A Secret with `tls.crt`, `tls.key` and `ca.crt`. Turns on mutual TLS between members.
+    # `true`: generate no certificate, and use no TLS between members. `false`: turn it on in an existing cluster.
+    open: null
+    # A Secret with `tls.crt`, `tls.key` and `ca.crt`, in place of the generated one. It overrides `open`.
     existingSecret: ""
     # Or a cert-manager issuer, as `{name: NAME, kind: Issuer}`.
     issuerRef: {}
 
 auth:
-  # A Secret with root's password. Turns on authentication.
+  # `true`: generate no password, and do not turn on authentication. `false`: turn it on in an existing cluster.
+  open: null
+  # A Secret with root's password, in place of the generated one. It overrides `open`.
   existingSecret: ""
   # The password's key in that Secret.
   passwordKey: password
@@ -100,6 +103,18 @@ networkPolicy:
   clientsFrom: [{ podSelector: {} }]
   # Who else may reach the metrics port, if there is a ServiceMonitor. The default is every namespace.
   metricsFrom: [{ namespaceSelector: {} }]
+
+probes:
+  # How long the kubelet waits for a starting member's response.
+  startupTimeoutSeconds: 1
+  # The same for the liveness probe. Seven failures in a row restart the member.
+  livenessTimeoutSeconds: 5
+  # The same for the readiness probe. Two failures in a row take the member out of the Service.
+  readinessTimeoutSeconds: 2
+
+scaling:
+  # Time limit of the job that removes members. Keep it below Helm's `--timeout`.
+  deadlineSeconds: 240
 
 # Let Kubernetes replace the pods, which can cost the quorum while a member is down.
 unguardedRollout: false

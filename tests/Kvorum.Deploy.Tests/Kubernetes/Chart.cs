@@ -8,6 +8,15 @@ internal static class Chart
     /// <summary>Every optional template and field.</summary>
     public const string Everything = "--values=tests/Kvorum.Deploy.Tests/Kubernetes/everything.yaml";
 
+    /// <summary>Generates no Secret. Those that other values name still apply.</summary>
+    public const string Open = "--set=auth.open=true,tls.peer.open=true";
+
+    public const string Guide = "docs/guide/helm.md";
+
+    /// <summary><see cref="Open"/> for these dependencies of a parent chart.</summary>
+    public static string OpenIn(params string[] aliases) =>
+        $"--set={string.Join(',', aliases.Select(alias => $"{alias}.auth.open=true,{alias}.tls.peer.open=true"))}";
+
     /// <param name="kubeconfig">Never the user's own.</param>
     public static async Task<(int Code, string Output)> TryHelmAsync(string? kubeconfig, params string[] arguments)
     {
@@ -49,7 +58,7 @@ internal static class Chart
 
     public static async Task<string> RenderAsync(params string[] flags)
     {
-        var (code, output) = await TryHelmAsync(null, ["template", "kvorum", Folder, .. flags]);
+        var (code, output) = await TryHelmAsync(null, ["template", "kvorum", Folder, Open, .. flags]);
         Assert.True(code == 0, output);
         return output;
     }

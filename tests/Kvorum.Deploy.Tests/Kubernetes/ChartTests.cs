@@ -9,6 +9,8 @@ public sealed class ChartTests
 {
     private const string Source = "# Source: kvorum/templates/";
     private const string OwnName = "$(KVORUM_NAME).kvorum-nodes.$(POD_NAMESPACE).svc";
+    private const string OneAuthority =
+        "tls.client.existingSecret=a,tls.client.requireCertificate=true,tls.peer.existingSecret=a";
 
     [Theory]
     [InlineData("--set=replicaCount=9")]
@@ -38,10 +40,16 @@ public sealed class ChartTests
     [InlineData("restore.file=s3://b/p,restore.bumpRevision=many", "/restore/bumpRevision")]
     [InlineData("settings.data-dir=/tmp", "settings.data-dir: expected")]
     [InlineData("settings.auto-join=false", "settings.auto-join: expected")]
+    [InlineData("settings.cluster-scope=any", "settings.cluster-scope: expected")]
+    [InlineData("settings.archve=/mnt", "settings.archve: expected a flag")]
+    [InlineData("auth.open=null", "auth: expected auth.existingSecret or auth.open=true")]
+    [InlineData("tls.peer.open=false,auth.existingSecret=a", "tls.peer: expected tls.peer.existingSecret, ")]
+    [InlineData($"{OneAuthority},auth.existingSecret=root", "tls.peer: expected an authority of its own")]
     [InlineData(@"podLabels.app\.kubernetes\.io/name=other", "podLabels: expected")]
     public async Task A_wrong_value_is_named(string values, string message)
     {
-        var (code, output) = await Chart.TryHelmAsync(null, "template", "kvorum", Chart.Folder, "--set", values);
+        var (code, output) = await Chart.TryHelmAsync(
+            null, "template", "kvorum", Chart.Folder, Chart.Open, "--set", values);
         Assert.Equal(1, code);
         Assert.Contains(message, output, StringComparison.Ordinal);
     }
@@ -67,7 +75,7 @@ public sealed class ChartTests
         const string Values = "--set=global.storageClass=quick,global.imageRegistry=mirror,global.db.password=hidden";
         const string Secrets = "--set=global.imagePullSecrets={a}";
         var (code, output) = await Chart.TryHelmAsync(
-            null, "install", "kvorum", Chart.Folder, "--dry-run=client", Values, Secrets);
+            null, "install", "kvorum", Chart.Folder, "--dry-run=client", Chart.Open, Values, Secrets);
 
         Assert.True(code == 0, output);
         var notes = output.Split("NOTES:")[1];
@@ -85,7 +93,7 @@ public sealed class ChartTests
         using var parent = await Chart.ParentAsync(Repository.At(Chart.Folder), "kvorum", "Hot_Cache", "named", "off2");
         var (code, output) = await Chart.TryHelmAsync(
             null, "template", "shop", parent.Path, "--set=kvorum.enabled=true,off2.enabled=false",
-            "--set=named.fullnameOverride=mine");
+            "--set=named.fullnameOverride=mine", Chart.OpenIn("kvorum", "Hot_Cache", "named"));
 
         Assert.True(code == 0, output);
         var objects = output.Split("\n---\n").Select(document => string.Concat(document.Split('\n')
@@ -127,16 +135,32 @@ public sealed class ChartTests
         Assert.Equal(templates, manifests.Split(key).Length - 1);
     }
 
-    /// <summary>A default would change the token of existing releases, whose founders refuse that.</summary>
+    /// <summary>A token would change the ids of existing releases, whose founders refuse that.</summary>
     [Fact]
-    public async Task Every_installation_of_the_guide_sets_a_token_and_the_chart_sets_none()
+    public async Task The_namespace_and_no_token_tells_releases_of_one_name_apart()
     {
-        var installations = Repository.Read("docs/guide/helm.md").Replace("\\\n", "").Split('\n')
-            .Where(line => line.StartsWith("helm ", StringComparison.Ordinal) && line.Contains("install ")).ToArray();
+        var manifests = await Chart.RenderAsync();
+        Assert.Equal("value: \"$(POD_NAMESPACE)\"", manifests.Split("CLUSTER_SCOPE\n")[1].Split('\n')[0].Trim());
+        Assert.DoesNotContain("CLUSTER_TOKEN", manifests, StringComparison.Ordinal);
+    }
 
-        Assert.NotEmpty(installations);
-        Assert.All(installations, line => Assert.Contains("settings.initial-cluster-token=", line));
-        Assert.DoesNotContain("CLUSTER_TOKEN", await Chart.RenderAsync(), StringComparison.Ordinal);
+    [Theory]
+    [InlineData("auth.open=null", false)]
+    [InlineData("auth.existingSecret=root,settings.peer-cert-allowed-cn=member", true)]
+    public async Task One_authority_needs_either_no_password_or_allowed_names(string values, bool hasPassword)
+    {
+        var manifests = await Chart.RenderAsync($"--set={OneAuthority},{values}");
+        Assert.Equal(hasPassword, manifests.Contains("ROOT_PASSWORD", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task The_time_limits_can_be_set()
+    {
+        var manifests = await Chart.RenderAsync(
+            "--set=probes.startupTimeoutSeconds=31,probes.livenessTimeoutSeconds=32,probes.readinessTimeoutSeconds=33",
+            "--set=scaling.deadlineSeconds=960");
+        Assert.Equal(["31", "32", "33"], manifests.Split(" timeoutSeconds: ")[1..].Select(rest => rest[..2]));
+        Assert.Contains("activeDeadlineSeconds: 960\n", manifests, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -151,14 +175,14 @@ public sealed class ChartTests
     }
 
     [Theory]
-    [InlineData("podSecurityContext.fsGroup=7", 3)]
-    [InlineData("podSecurityContext.fsGroup=0", 3)]
+    [InlineData("podSecurityContext.fsGroup=7", 5)]
+    [InlineData("podSecurityContext.fsGroup=0", 5)]
     [InlineData("podSecurityContext.fsGroup=null", 0)]
     [InlineData("podSecurityContext=null", 0)]
-    public async Task Private_keys_are_hidden_from_others_if_a_group_can_read_them(string values, int volumes)
+    public async Task Keys_and_passwords_are_hidden_from_others_if_a_group_can_read_them(string values, int volumes)
     {
         var manifests = await Chart.RenderAsync(
-            $"--set=tls.client.existingSecret=clients,tls.peer.existingSecret=peers,{values}");
+            $"--set=tls.client.existingSecret=clients,tls.peer.existingSecret=peers,auth.existingSecret=root,{values}");
         Assert.Equal(volumes, manifests.Split($"defaultMode: {0b100_100_000} ").Length - 1);
     }
 
@@ -176,10 +200,13 @@ public sealed class ChartTests
         }
     }
 
+    /// <summary>They work in any namespace, because their certificate names each pod and needs no wildcard.</summary>
     [Fact]
-    public async Task The_plain_manifests_are_the_chart_with_its_defaults()
+    public async Task The_plain_manifests_are_the_chart_with_two_secrets()
     {
-        var templates = (await Chart.RenderAsync("--no-hooks")).Split($"---\n{Source}")[1..]
+        var manifests = await Chart.RenderAsync(
+            "--no-hooks", "--set=auth.existingSecret=kvorum-root,tls.peer.existingSecret=kvorum-peers");
+        var templates = manifests.Replace("-nodes.default.svc:2380", "-nodes:2380").Split($"---\n{Source}")[1..]
             .Select(document => document.Split('\n', 2))
             .GroupBy(document => document[0], document => document[1].Trim() + "\n");
         foreach (var template in templates)
@@ -203,6 +230,13 @@ public sealed class ChartTests
             '\n', Repository.Read("deploy/prometheus/alerts.yml").Split('\n').SkipWhile(line => line is ['#', ..])));
 
     [Fact]
+    public void The_chart_knows_every_setting() => AssertCurrent(
+        $"{Chart.Folder}/settings.txt",
+        "# Generated from the table of settings in docs/guide/server.md by ChartTests.\nconfig-file\n" + string.Concat(
+            Repository.Read("docs/guide/server.md").Split("<!-- settings: ")[1].Split("\n| `--")[1..]
+                .Select(row => $"{row.Split(' ', '`')[0]}\n")));
+
+    [Fact]
     public void The_chart_has_the_version_of_the_program() => Assert.Contains(
         $"\nversion: {Repository.DevelopmentVersion}\n", Repository.Read($"{Chart.Folder}/Chart.yaml"),
         StringComparison.Ordinal);
@@ -218,7 +252,7 @@ public sealed class ChartTests
         }
 
         GeneratedPage.AssertCurrent(
-            "docs/guide/helm.md", "<!-- values: written by ChartTests -->", "<!-- values: end -->", $"{table}\n");
+            Chart.Guide, "<!-- values: written by ChartTests -->", "<!-- values: end -->", $"{table}\n");
         var schema = JsonNode.Parse(Repository.Read($"{Chart.Folder}/values.schema.json"));
         Assert.Equal(values.Select(value => value.Name).Append("global"), NamesIn(schema, ""));
     }

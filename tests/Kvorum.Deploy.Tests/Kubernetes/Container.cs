@@ -30,7 +30,19 @@ internal sealed class Container
 
     public required ContainerCommand Command { get; init; }
 
+    /// <summary>Runs the command that follows it in this container, for a shell outside of the sandbox.</summary>
+    public string[] ExecCommand => ["nsenter", .. Sandbox.Entry, .. Entry];
+
     private string MountTable => $"{Root}.fstab";
+
+    private string[] Entry =>
+    [
+        "nsenter", $"--net={PodNetwork.PathOf(Pod)}", "unshare", "--mount",
+        "sh", "-c", "mount --all --fstab \"$0\" && exec \"$@\"", MountTable,
+        Tool.Require("chroot", "Debian package coreutils"), $"--userspec={User}", "--groups=", Root,
+        "/usr/bin/env", "--ignore-environment", $"--chdir={WorkingDirectory}", .. RuntimeVariables,
+        .. Command.Variables.Select(variable => $"{variable.Key}={variable.Value}"),
+    ];
 
     /// <summary>Signals the command that <see cref="Start"/> began, unless it has ended.</summary>
     public static Task SignalAsync(KvorumProcess started, string signal) => Wait.UntilAsync(
@@ -61,14 +73,8 @@ internal sealed class Container
     }
 
     /// <param name="arguments">Another command, as with 'kubectl exec'.</param>
-    public KvorumProcess Start(IEnumerable<string>? arguments = null) => Sandbox.Start(
-    [
-        "nsenter", $"--net={PodNetwork.PathOf(Pod)}", "unshare", "--mount",
-        "sh", "-c", "mount --all --fstab \"$0\" && exec \"$@\"", MountTable,
-        Tool.Require("chroot", "Debian package coreutils"), $"--userspec={User}", "--groups=", Root,
-        "/usr/bin/env", "--ignore-environment", $"--chdir={WorkingDirectory}", .. RuntimeVariables,
-        .. Command.Variables.Select(variable => $"{variable.Key}={variable.Value}"), .. arguments ?? Command.Arguments,
-    ]);
+    public KvorumProcess Start(IEnumerable<string>? arguments = null) =>
+        Sandbox.Start([.. Entry, .. arguments ?? Command.Arguments]);
 
     public async Task<(int Code, string Output)> ExecAsync(IEnumerable<string> arguments)
     {

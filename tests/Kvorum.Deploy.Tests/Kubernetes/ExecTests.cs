@@ -24,7 +24,7 @@ public sealed partial class ExecTests(ControlPlane plane)
         await release.CreateClaimAsync("archive");
         await release.InstallAsync(
             "--set=replicaCount=1,tls.client.existingSecret=clients,tls.peer.existingSecret=peers",
-            "--set=auth.existingSecret=root,backup.enabled=true,settings.bcrypt-cost=4,settings.archive=/mnt/archive",
+            "--set=auth.existingSecret=root,backup.enabled=true,settings.archive=/mnt/archive",
             "--set=extraVolumes[0].name=archive,extraVolumes[0].persistentVolumeClaim.claimName=archive",
             "--set=extraVolumeMounts[0].name=archive,extraVolumeMounts[0].mountPath=/mnt/archive");
         await release.UntilVotingAsync([0]);

@@ -61,16 +61,15 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         }
 
         await release.HelmAsync("install", "kvorum", released.At(Chart.Folder));
-        await RollOutAsync(() => release.UpgradeAsync("--set=image.tag=new"));
+        await RollOutAsync(() => release.UpgradeAsync("--set=image.tag=new", Chart.Open));
     }
 
     private async Task ApplyOverReleasedManifestsAsync()
     {
         using var released = await Chart.CheckOutAsync(ReleasedBuild.Last);
         await release.KubectlAsync("apply", $"--kustomize={released.At("deploy/kubernetes")}");
-        var manifests = await release.KubectlAsync("kustomize", Repository.At("deploy/kubernetes"));
-        await RollOutAsync(
-            () => release.Kubelet.Plane.ApplyAsync(release.Kubelet.Space, manifests.Replace(":latest", ":new")));
+        var manifests = await Chart.RenderAsync("--no-hooks", "--set=image.tag=new");
+        await RollOutAsync(() => release.Kubelet.Plane.ApplyAsync(release.Kubelet.Space, manifests));
         await release.KubectlAsync("rollout", "status", "deployment/kvorum-rollout");
     }
 
@@ -156,8 +155,7 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         using TestCertificates clients = new("Client CA"), peers = new("Peer CA");
         await release.SecureAsync(clients, peers);
         await release.InstallAsync(
-            "--set=tls.client.existingSecret=clients,tls.peer.existingSecret=peers",
-            "--set=auth.existingSecret=root,settings.bcrypt-cost=4", release.Token);
+            "--set=tls.client.existingSecret=clients,tls.peer.existingSecret=peers,auth.existingSecret=root");
         var first = await release.SettleAsync(3);
         using var anonymous = new KvorumClient(release.Options with { User = null, Password = null });
         await Assert.ThrowsAsync<KvorumRefusedException>(() => anonymous.PutAsync("early", "x"));
@@ -201,7 +199,7 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         var url = bucket.Url("chart");
         string[] values =
         [
-            $"--set-literal=settings.archive={url}", "--set=serviceAccountName=archiver", release.Token,
+            $"--set-literal=settings.archive={url}", "--set=serviceAccountName=archiver",
             $"--set=extraEnv[0].name=AWS_ACCESS_KEY_ID,extraEnv[0].value={S3Server.KeyId}",
             $"--set=extraEnv[1].name=AWS_SECRET_ACCESS_KEY,extraEnv[1].value={S3Server.Secret}",
         ];
@@ -214,7 +212,10 @@ internal sealed partial class Procedure(Release release, bool isOneDown)
         await release.KubectlAsync("delete", "persistentvolumeclaims", "--all");
         release.Kubelet.SetDown("kvorum-2", isOneDown); // The correction goes no further until pod 0 has started.
         await release.InstallAsync(
-            [.. values, $"--set-literal=restore.file={url}", $"--set=restore.at={before},restore.timeline=mistyped"]);
+        [
+            .. values, $"--set-literal=restore.file={url}", $"--set=restore.at={before},restore.timeline=mistyped",
+            "--set=auth.existingSecret=kvorum-root-password",
+        ]);
         await release.UntilAsync("a failed restore", () => release.Kubelet.Events.Any(
             one => one is "exit 1 restore" or "exit 2 restore"));
         await release.UpgradeAsync($"--set=restore.timeline={timeline}");

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Server.Tests.Security;
@@ -31,9 +32,6 @@ internal sealed class Release
     /// <summary>Those of a client of all pods.</summary>
     public KvorumClientOptions Options { get; private set; }
 
-    /// <summary>The flag with which the guide installs a release.</summary>
-    public string Token => $"--set=settings.initial-cluster-token={Kubelet.Space}";
-
     public Pod this[int pod] => Kubelet.Find(NameOf(pod)) ?? throw new InvalidOperationException($"No pod {pod}.");
 
     public static string NameOf(int pod) => $"kvorum-{pod}";
@@ -61,7 +59,18 @@ internal sealed class Release
         }
     }
 
-    public Task InstallAsync(params string[] flags) => HelmAsync(["install", "kvorum", Chart.Folder, .. flags]);
+    /// <summary>If there is a generated password, <see cref="Options"/> use it afterwards.</summary>
+    public async Task InstallAsync(params string[] flags)
+    {
+        await HelmAsync(["install", "kvorum", Chart.Folder, "--set=settings.bcrypt-cost=4", .. flags]);
+        var secret = await Kubelet.Plane.FindAsync($"/api/v1/namespaces/{Kubelet.Space}/secrets/kvorum-root-password");
+        if (secret?["data"]?["password"] is { } password)
+        {
+            LogIn("root", Encoding.UTF8.GetString(Convert.FromBase64String($"{password}")));
+        }
+    }
+
+    public void LogIn(string? user, string? password) => Options = Options with { User = user, Password = password };
 
     public Task UpgradeAsync(params string[] flags) =>
         HelmAsync(["upgrade", "kvorum", Chart.Folder, "--reuse-values", .. flags]);
@@ -80,6 +89,38 @@ internal sealed class Release
     }
 
     public Task<string> KubectlAsync(params string[] arguments) => Kubelet.Plane.KubectlAsync(Kubelet.Space, arguments);
+
+    /// <summary>Runs lines as the tenant. 'kubectl exec' reaches only pod 0, as it is at their start.</summary>
+    public async Task<(int Code, string Output)> TryShellAsync(string lines)
+    {
+        using var home = new TemporaryDirectory();
+        var exec = Kubelet.Find(NameOf(0)) is { IsReady: true } first ? first.Container.ExecCommand : ["false"];
+        var shell = Tool.TryRunAsync(
+            Patience, "bash",
+            [
+                "-c", $$"""
+                set -eo pipefail; enter=("$@")
+                kubectl() {
+                  [ "$1" = exec ] || { command kubectl -n "$HELM_NAMESPACE" --as "$HELM_KUBEASUSER" "$@"; return; }
+                  while [ "$1" != -- ]; do shift; done
+                  "${enter[@]}" "${@:2}"
+                }
+                cd; ln -s '{{Repository.At("deploy")}}'
+                {{lines}}
+                """,
+                "bash", .. exec,
+            ],
+            new Dictionary<string, string>
+            {
+                ["HOME"] = home.Path,
+                ["KUBECONFIG"] = Kubelet.Plane.Server.Kubeconfig,
+                ["HELM_NAMESPACE"] = Kubelet.Space,
+                ["HELM_KUBEASUSER"] = ControlPlane.Tenant,
+                ["no_proxy"] = "*",
+            });
+        await UntilAsync(lines, () => shell.IsCompleted);
+        return await shell;
+    }
 
     public Task<JsonNode> CreateAsync(string resource, string json) => Kubelet.Plane.SendAsync(
         HttpMethod.Post, $"/api/v1/namespaces/{Kubelet.Space}/{resource}", JsonNode.Parse(json));

@@ -101,7 +101,7 @@ public sealed class ReleaseTests(ControlPlane plane)
         await plane.ApplyAsync(
             "plain", await plane.Server.KubectlAsync("kustomize", Repository.At("deploy/kubernetes")));
 
-        Assert.Equal(before, await IdentityAsync());
+        Assert.Equal(before.Select(value => value.Replace("http:", "https:")), await IdentityAsync());
 
         async Task<string[]> IdentityAsync()
         {
@@ -114,14 +114,14 @@ public sealed class ReleaseTests(ControlPlane plane)
     }
 
     [Fact]
-    [Trait("Campaign", "sample")]
+    [Trait("Campaign", "long")]
     public async Task The_released_rollout_keeps_its_right_until_its_image_changes()
     {
         await plane.CreateNamespaceAsync("pinned");
         using var released = await Chart.CheckOutAsync("0.4");
         Assert.True(await MaySetStatusAsync(released.At(Chart.Folder), "--set=image.tag=old", "--kube-as-user="));
 
-        Assert.True(await MaySetStatusAsync(Chart.Folder, "--kube-as-user="));
+        Assert.True(await MaySetStatusAsync(Chart.Folder, Chart.Open, "--kube-as-user="));
         Assert.False(await MaySetStatusAsync(Chart.Folder, "--set=image.tag=new"));
         Assert.False(await MaySetStatusAsync(Chart.Folder));
 
@@ -137,7 +137,7 @@ public sealed class ReleaseTests(ControlPlane plane)
     }
 
     [Fact]
-    [Trait("Campaign", "sample")]
+    [Trait("Campaign", "long")]
     public async Task An_aliased_dependency_keeps_the_name_that_the_released_chart_gave_it()
     {
         await plane.CreateNamespaceAsync("parent");
@@ -145,12 +145,13 @@ public sealed class ReleaseTests(ControlPlane plane)
         using var old = await Chart.ParentAsync(released.At(Chart.Folder), "store");
         using var one = await Chart.ParentAsync(Repository.At(Chart.Folder), "store");
         using var two = await Chart.ParentAsync(Repository.At(Chart.Folder), "store", "cache");
+        var open = Chart.OpenIn("store");
         Assert.Equal(0, (await DeployAsync(old)).Code);
 
-        Assert.Contains("fullnameOverride: expected", (await DeployAsync(two)).Output, StringComparison.Ordinal);
+        Assert.Contains("fullnameOverride: expected", (await DeployAsync(two, open)).Output, StringComparison.Ordinal);
         await plane.Server.KubectlAsync("delete", "statefulset", "shop-kvorum", "--namespace=parent"); // For backups.
-        Assert.Equal(0, (await DeployAsync(one)).Code);
-        Assert.Equal(0, (await DeployAsync(two)).Code);
+        Assert.Equal(0, (await DeployAsync(one, open)).Code);
+        Assert.Equal(0, (await DeployAsync(two, open)).Code);
 
         var maps = await plane.SendAsync(
             HttpMethod.Get, "/api/v1/namespaces/parent/configmaps?labelSelector=app.kubernetes.io/name");
@@ -159,8 +160,8 @@ public sealed class ReleaseTests(ControlPlane plane)
             maps.Items("items").Select(map => map["metadata"])
                 .Select(map => $"{map?["name"]} {map?["annotations"]?["kvorum/chart"]}"));
 
-        Task<(int Code, string Output)> DeployAsync(TemporaryDirectory parent) =>
-            plane.TryHelmAsync("parent", "upgrade", "--install", "shop", parent.Path);
+        Task<(int Code, string Output)> DeployAsync(TemporaryDirectory parent, params string[] flags) =>
+            plane.TryHelmAsync("parent", ["upgrade", "--install", "shop", parent.Path, .. flags]);
     }
 
     [Fact]
@@ -168,7 +169,7 @@ public sealed class ReleaseTests(ControlPlane plane)
     public Task A_recreated_pod_keeps_its_restored_data_and_a_new_installation_refuses_it() => Release.RunAsync(
         plane, async release =>
     {
-        const string Values = "--set=replicaCount=1,restore.existingClaim=old,restore.file=one.db";
+        const string Values = $"{Chart.Open},replicaCount=1,restore.existingClaim=old,restore.file=one.db";
         await SaveBackupAsync(Path.Combine(await release.CreateClaimAsync("old"), "one.db"));
         await release.InstallAsync(Values);
         await release.SettleAsync(1);
@@ -193,7 +194,7 @@ public sealed class ReleaseTests(ControlPlane plane)
         await SaveBackupAsync(Path.Combine(await release.CreateClaimAsync("old"), "one.db"));
         await release.InstallAsync(
             "--set=replicaCount=1,settings.engine=rocksdb,restore.existingClaim=old,restore.file=one.db", "--wait",
-            release.Token);
+            $"--set=auth.open=true,settings.initial-cluster-token={release.Kubelet.Space}");
         await release.UpgradeAsync("--wait");
         Assert.Equal(0, (await release[0].Container.ExecAsync(
             ["grep", $"\"{release.Kubelet.Space}\"", "/var/lib/kvorum/member.json"])).Code); // It has the token.

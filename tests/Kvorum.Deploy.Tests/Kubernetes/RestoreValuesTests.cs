@@ -5,7 +5,6 @@ namespace Kvorum.Deploy.Tests.Kubernetes;
 /// <summary>Which releases restore, keep their data or fail. These tests stand in for the controllers.</summary>
 [Collection(nameof(ControlPlane))]
 [Trait("Turn", "chart")]
-[Trait("Campaign", "sample")]
 public sealed class RestoreValuesTests(ControlPlane plane)
 {
     private const string Restores = "restores", Keeps = "keeps", Refused = "refused";
@@ -20,6 +19,7 @@ public sealed class RestoreValuesTests(ControlPlane plane)
     private string ClaimPath => $"/api/v1/namespaces/{_space}/persistentvolumeclaims/data-kvorum-1";
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_restore_happens_once_and_no_later_one_is_ignored()
     {
         await plane.CreateNamespaceAsync(_space);
@@ -46,6 +46,7 @@ public sealed class RestoreValuesTests(ControlPlane plane)
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_record_of_a_restore_outlasts_its_values_but_not_its_volumes()
     {
         await plane.CreateNamespaceAsync(_space);
@@ -65,6 +66,7 @@ public sealed class RestoreValuesTests(ControlPlane plane)
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_restore_step_stays_the_same_until_the_release_is_installed_again()
     {
         await plane.CreateNamespaceAsync(_space);
@@ -82,6 +84,7 @@ public sealed class RestoreValuesTests(ControlPlane plane)
     }
 
     [Fact]
+    [Trait("Campaign", "long")]
     public async Task Volumes_without_a_record_or_a_history_get_no_restore_step()
     {
         await plane.CreateNamespaceAsync(_space);
@@ -95,6 +98,7 @@ public sealed class RestoreValuesTests(ControlPlane plane)
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_dependency_that_an_upgrade_enables_restores()
     {
         await plane.CreateNamespaceAsync(_space);
@@ -102,7 +106,7 @@ public sealed class RestoreValuesTests(ControlPlane plane)
         Assert.Equal(0, (await plane.TryHelmAsync(
             _space, "install", "kvorum", parent.Path, "--set=kvorum.enabled=false")).Code);
 
-        Assert.Equal(Restores, await DeployAsync("kvorum.restore.file=s3://bucket/archive", parent.Path));
+        Assert.Equal(Restores, await DeployAsync("kvorum.restore.file=s3://b/p,kvorum.auth.open=true", parent.Path));
     }
 
     [Theory]
@@ -110,6 +114,7 @@ public sealed class RestoreValuesTests(ControlPlane plane)
     [InlineData("0.4", Backup, Backup, Keeps)]
     [InlineData("0.4", Backup, Other, Refused)]
     [InlineData("0.4", None, Backup, Refused)]
+    [Trait("Campaign", "long")]
     public async Task A_released_chart_left_only_its_revisions_to_tell(
         string version, string first, string later, string expected)
     {
@@ -128,7 +133,9 @@ public sealed class RestoreValuesTests(ControlPlane plane)
 
     private async Task<string> DeployAsync(string values, string chart = Chart.Folder)
     {
-        var (code, output) = await plane.TryHelmAsync(_space, "upgrade", "--install", "kvorum", chart, "--set", values);
+        string[] open = chart == Chart.Folder ? [Chart.Open] : [];
+        var (code, output) = await plane.TryHelmAsync(
+            _space, ["upgrade", "--install", "kvorum", chart, "--set", values, .. open]);
         if (code != 0)
         {
             return output.Contains("restore: expected a new cluster", StringComparison.Ordinal) ? Refused : output;

@@ -9,6 +9,8 @@ tls:
 auth: { existingSecret: "true", passwordKey: "1" }
 backup: { enabled: true, keep: 1000000, storageClass: cold }
 restore: { existingClaim: old, file: "a, $(b).db", at: 3000000001, timeline: "$(b)" }
+probes: { startupTimeoutSeconds: 3, livenessTimeoutSeconds: 9, readinessTimeoutSeconds: 3 }
+scaling: { deadlineSeconds: 600 }
 serviceAccountName: "1"
 metrics: { serviceMonitor: { enabled: true }, prometheusRule: { enabled: true }, labels: { release: "1" } }
 service: { type: NodePort, annotations: { note: "a: b" } }

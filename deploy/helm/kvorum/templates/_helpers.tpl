@@ -56,21 +56,6 @@ because the pods' template depends on a lookup.
 { app.kubernetes.io/name: {{ include "kvorum.name" . }} }
 {{- end }}
 
-{{/* Takes the root and "client" or "peer". The name of that port's Secret; empty without TLS. */}}
-{{- define "kvorum.tlsSecret" -}}
-{{- $root := first . }}
-{{- $tls := get $root.Values.tls (last .) }}
-{{- if and $tls.existingSecret $tls.issuerRef }}
-{{- fail (printf "tls.%s: expected existingSecret or issuerRef, found both" (last .)) }}
-{{- else if $tls.issuerRef }}
-{{- include "kvorum.name" $root }}-{{ last . }}-tls
-{{- else if and $tls.requireCertificate (not $tls.existingSecret) }}
-{{- fail "tls.client.requireCertificate: expected tls.client.existingSecret or issuerRef, found neither" }}
-{{- else }}
-{{- $tls.existingSecret }}
-{{- end }}
-{{- end }}
-
 {{- define "kvorum.clientScheme" -}}
 http{{ if include "kvorum.tlsSecret" (list . "client") }}s{{ end }}
 {{- end }}
@@ -108,7 +93,7 @@ http://{{ last . }}.{{ include "kvorum.name" $root }}-nodes:2380
 - { name: KVORUM_CERT, value: /etc/kvorum/client/tls.crt }
 - { name: KVORUM_KEY, value: /etc/kvorum/client/tls.key }
 {{- end }}
-{{- if .Values.auth.existingSecret }}
+{{- if include "kvorum.authSecret" . }}
 - { name: KVORUM_USER, value: root }
 - { name: KVORUM_PASSWORD_FILE, value: /etc/kvorum/auth/password }
 {{- end }}
@@ -118,12 +103,12 @@ http://{{ last . }}.{{ include "kvorum.name" $root }}-nodes:2380
 {{- if include "kvorum.tlsSecret" (list . "client") }}
 - { name: client-tls, mountPath: /etc/kvorum/client, readOnly: true }
 {{- end }}
-{{- if .Values.auth.existingSecret }}
+{{- if include "kvorum.authSecret" . }}
 - { name: auth, mountPath: /etc/kvorum/auth, readOnly: true }
 {{- end }}
 {{- end }}
 
-{{/* Hides a private key from other users; 288 is 0440. Without an fsGroup, only root could then read it. */}}
+{{/* Hides a key or a password from other users; 288 is 0440. Without an fsGroup, only root could then read it. */}}
 {{- define "kvorum.keyMode" -}}
 {{- if not (kindIs "invalid" (.Values.podSecurityContext | default dict).fsGroup) }}, defaultMode: 288{{ end }}
 {{- end }}
@@ -133,11 +118,10 @@ http://{{ last . }}.{{ include "kvorum.name" $root }}-nodes:2380
 - name: client-tls
   secret: { secretName: {{ quote . }}{{ include "kvorum.keyMode" $ }} }
 {{- end }}
-{{- with .Values.auth.existingSecret }}
+{{- with include "kvorum.authSecret" . }}
+{{- $key := empty $.Values.auth.existingSecret | ternary "password" $.Values.auth.passwordKey | quote }}
 - name: auth
-  secret:
-    secretName: {{ quote . }}
-    items: [{ key: {{ quote $.Values.auth.passwordKey }}, path: password }]
+  secret: { secretName: {{ quote . }}, items: [{ key: {{ $key }}, path: password }]{{ include "kvorum.keyMode" $ }} }
 {{- end }}
 {{- end }}
 

@@ -3,6 +3,7 @@
 {{- $hasClientTls := include "kvorum.tlsSecret" (list . "client") }}
 {{- $hasPeerTls := include "kvorum.tlsSecret" (list . "peer") }}
 auto-join: "true"
+cluster-scope: $(POD_NAMESPACE)
 listen-client-urls: {{ include "kvorum.clientScheme" . }}://0.0.0.0:2379
 advertise-client-urls: {{ include "kvorum.clientUrl" (list . "$(KVORUM_NAME)") }}
 listen-peer-urls: http{{ if $hasPeerTls }}s{{ end }}://0.0.0.0:2380
@@ -28,7 +29,7 @@ peer-client-cert-auth: "true"
 {{- if .Values.tls.peer.issuerRef }}
 peer-cert-allowed-cn: {{ include "kvorum.name" . }}-peer
 {{- end }}
-{{- if .Values.auth.existingSecret }}
+{{- if include "kvorum.authSecret" . }}
 root-password-file: /etc/kvorum/auth/password
 {{- end }}
 {{- if .Values.backup.enabled }}
@@ -64,9 +65,13 @@ env:
   {{- range $name, $value := .Values.settings }}
   {{- if or (hasKey $own $name) (has $name $fixed) }}
   {{- fail (printf "settings.%s: expected a setting that the chart does not manage, found one that it does" $name) }}
-  {{- end }}
+  {{- else if has $name ($.Files.Lines "settings.txt") }}
   - name: KVORUM_{{ $name | upper | replace "-" "_" }}
     value: {{ include "kvorum.text" $value }}
+  {{- else if toString $value }}
+  {{- /* Under --reuse-values, null does not remove a value. */}}
+  {{- fail (printf "settings.%s: expected a flag of 'kvorum serve', found none. Remove it, or set it to \"\"" $name) }}
+  {{- end }}
   {{- end }}
   {{- with .Values.extraEnv }}
   {{- toYaml . | nindent 2 }}

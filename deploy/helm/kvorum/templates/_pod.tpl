@@ -1,4 +1,4 @@
-{{/* The template of the members' pods. */}}
+{{/* The template of the members' pods. Its defaults serve 'helm upgrade --reuse-values' from an earlier chart. */}}
 {{- define "kvorum.memberPod" -}}
 metadata:
   labels:
@@ -41,17 +41,18 @@ spec:
       startupProbe:
         httpGet: { path: /livez, port: metrics }
         periodSeconds: 2
+        timeoutSeconds: {{ (.Values.probes).startupTimeoutSeconds | default 1 | int }}
         failureThreshold: 300
       # A removed member stops listening, and must not be restarted before its pod is deleted.
       livenessProbe:
         httpGet: { path: /livez, port: metrics }
         periodSeconds: 10
-        timeoutSeconds: 5
+        timeoutSeconds: {{ (.Values.probes).livenessTimeoutSeconds | default 5 | int }}
         failureThreshold: 7
       readinessProbe:
         httpGet: { path: /readyz, port: metrics }
         periodSeconds: 3
-        timeoutSeconds: 2
+        timeoutSeconds: {{ (.Values.probes).readinessTimeoutSeconds | default 2 | int }}
         failureThreshold: 2
       lifecycle:
         preStop: # Services need a moment to drop this pod.

@@ -13,6 +13,7 @@ metadata:
   annotations:
     kvorum/chart: {{ quote .Chart.Name }}
     kvorum/restore: {{ include "kvorum.restoreRecord" . | quote }}
+    {{- include "kvorum.secretsRecord" . | nindent 4 }}
     {{- if include "kvorum.isRestoring" . }}
     kvorum/installation: {{ include "kvorum.installation" . | quote }}
     {{- end }}

@@ -25,7 +25,8 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 3
-  activeDeadlineSeconds: 240 # It must not remove members after Helm has given up, by default after five minutes.
+  # It must not remove members after Helm has given up, by default after five minutes.
+  activeDeadlineSeconds: {{ (.Values.scaling).deadlineSeconds | default 240 | int }}
   template:
     metadata:
       {{- include "kvorum.commandMetadata" (list . (print $name "-scale")) | nindent 6 }}

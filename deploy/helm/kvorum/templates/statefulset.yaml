@@ -1,4 +1,5 @@
 {{- $name := include "kvorum.name" . }}
+{{- include "kvorum.checkAuthorities" . }}
 {{- if hasKey (.Values.podLabels | default dict) "app.kubernetes.io/name" }}
 {{- fail "podLabels: expected labels other than app.kubernetes.io/name, which selects the pods, found it" }}
 {{- end -}}
