@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { recordRequests } from './hands';
 import { keep, openBrowser, openPage, post, putKey, startCluster, until, type Cluster } from './page';
 
 // The verdict, the replay and the charts say what is so. The page's node is n3.
@@ -25,6 +26,16 @@ afterEach(async () => {
 afterAll(async () => {
   await browser?.close();
   await cluster?.stop();
+});
+
+test('recent events are completed if other members were too slow for the first request', async () => {
+  const { page } = await openPage(browser, 'about:blank');
+  await page.route(url('/dashboard/history'), (route) => route.continue({ url: url('/dashboard/history?ownOnly=true') }), { times: 1 });
+  const asked = recordRequests(page, 'GET', /dashboard\/history/);
+  await page.goto(url('/'));
+  await until('a second request', async () => asked.length > 1);
+  const starts = page.getByRole('list', { name: 'Recent events' }).getByText('starts with an empty log');
+  await until('the start of each node, once', async () => await starts.count() === 3);
 });
 
 test('a recent event opens at its own moment, also while a file of another day is open', async () => {

@@ -113,15 +113,24 @@ export async function recall(progress?: (bytes: number) => void): Promise<string
   return reading.problems;
 }
 
-/** Adds earlier elections and failures to the story. They are few, and go back further than the recordings. */
-async function recallHistory(): Promise<void> {
+/**
+ * Adds earlier elections and failures to the story. They are few, and go back further than the recordings. The node leaves
+ * out members that respond too slowly, so it is asked again a few times if a running one is missing.
+ */
+async function recallHistory(triesLeft = 3): Promise<void> {
   const asked = connection.peek();
   try {
     const { body } = await ask('dashboard/history');
-    if (body) await readRecording(body, (events) => story.add(events));
+    if (!body) return;
+    const { header } = await readRecording(body, (events) => story.add(events));
+    const included = header.title?.split(', ') ?? [];
+    setTimeout(() => {
+      const isPartial = state.present.some((node) => node.up && !included.includes(node.name));
+      if (isPartial && triesLeft > 0 && connection.peek() === asked) void recallHistory(triesLeft - 1);
+    }, askAgain);
   } catch (error) {
     // Releases up to 0.4 keep no history.
-    if (!hasStatus(error, 404)) setTimeout(() => { if (connection.peek() === asked) void recallHistory(); }, askAgain);
+    if (!hasStatus(error, 404)) setTimeout(() => { if (connection.peek() === asked) void recallHistory(triesLeft); }, askAgain);
   }
 }
 

@@ -85,7 +85,7 @@ function optionsOf(width: number, unit: Unit, now: { current: ChartProps }): uPl
       y: { range: (_, _lowest, highest) => [0, highest > 0 ? Math.max(highest, axisSteps(unit)[0] ?? 0) * 1.1 : 1] },
     },
     axes: [
-      { ...axis, size: 22, gap: 4, space: 50, grid: { show: false }, values: (_, times) => times.map(timeOfDay) },
+      { ...axis, size: 26, gap: 8, space: 50, grid: { show: false }, values: (_, times) => times.map(timeOfDay) },
       { ...axis, size: 58, gap: 4, space: 34, incrs: axisSteps(unit), values: (_, values) => values.map((value) => value === 0 ? '0' : say(value, unit)) },
     ],
     series: [
