@@ -109,7 +109,7 @@ public sealed partial class KvorumClient
                 token = renewals == 0 && _invoker.Login.Basic is { } basic
                     ? basic
                     : await _invoker.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
-                await (isLocal ? Task.CompletedTask : CatchUpAsync(endpoint, token, cancel)).ConfigureAwait(false);
+                await (isLocal ? Task.CompletedTask : CatchUpEtcdAsync(endpoint, token, cancel)).ConfigureAwait(false);
                 using var response = await endpoint.OpenAsync(
                     EtcdMethods.Snapshot.Path, body, token, cancel,
                     isLocal ? (KvorumMetadata.LocalSnapshot, "true") : null).ConfigureAwait(false);
@@ -180,9 +180,15 @@ public sealed partial class KvorumClient
 
     private string? PasswordFor(Uri node) => _options.SafeAmong([node]) is [] ? null : _invoker.Login.Basic;
 
-    /// <summary>Makes a linearizable read, because some servers, such as etcd, save only their own state.</summary>
-    private static async Task CatchUpAsync(Endpoint endpoint, string? token, CancellationToken cancel)
+    /// <summary>Makes a linearizable read if the server is etcd, whose snapshots hold only its own state.</summary>
+    private static async Task CatchUpEtcdAsync(Endpoint endpoint, string? token, CancellationToken cancel)
     {
+        await endpoint.IdentifyAsync(cancel).ConfigureAwait(false);
+        if (!endpoint.IsEtcd)
+        {
+            return;
+        }
+
         var request = new V3.RangeRequest { Key = Messages.ToPb(KeyRange.All.From), CountOnly = true };
         using var body = new ByteArrayContent(MessageBody.Frame(request));
         using var response = await endpoint.OpenAsync(EtcdMethods.Range.Path, body, token, cancel)

@@ -13,8 +13,9 @@ internal static class SharedAuthority
     /// <exception cref="ArgumentException">The settings are refused, or a CA file is invalid.</exception>
     public static void Check(ServerOptions options)
     {
+        // A restore may run before the certificates are installed. No node starts without them.
         if (options is { IsStartedAsEtcd: false, ClientTls.TrustedCaPath: { } clients }
-            && options.PeerTls.TrustedCaPath is { } peers
+            && options.PeerTls.TrustedCaPath is { } peers && File.Exists(clients) && File.Exists(peers)
             && options.Auth is { IsRequired: true } or { IsAwaited: true } or { RootPassword: not null }
             && AdmitsClients(options.PeerTls, Read(TlsFlags.Clients, clients), Read(TlsFlags.Peers, peers)))
         {

@@ -49,6 +49,7 @@ public sealed class SharedAuthorityTests
             OptionCheck.Resolve(options with { IsStartedAsEtcd = true });
             OptionCheck.Resolve(options with { PeerTls = options.PeerTls with { AllowedCommonName = "peer" } });
             OptionCheck.Resolve(options with { PeerTls = options.PeerTls with { AllowedHostnames = ["peer.test"] } });
+            OptionCheck.Resolve(options with { PeerTls = options.PeerTls with { TrustedCaPath = $"{trusted}.later" } });
         }
     }
 
