@@ -5,7 +5,6 @@ using Kvorum.Protocol.Grpc;
 using Kvorum.Server;
 using Kvorum.Server.Etcd;
 using Kvorum.Server.Etcd.Json;
-using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
