@@ -2,6 +2,7 @@
 # Makes a release: a native archive and a Debian package for this machine's architecture, archives for other platforms,
 # a bill of materials for each archive, all NuGet packages, the Helm chart, the site, release notes and SHA256SUMS.
 # Usage: eng/release.sh [DIRECTORY [PLATFORM...]]    default: out/release/VERSION win-x64 linux-arm64 osx-arm64
+# With KVORUM_UNPUBLISHED=1, a tagged commit may have an outdated runtime. Do not publish that release.
 # Needs the .NET SDK, gcc or clang, binutils, dpkg-deb, zip, jq, helm and syft.
 set -euo pipefail
 umask 022
@@ -15,6 +16,17 @@ cd "$root"
 fail() {
   echo "release.sh: $*" >&2
   exit 1
+}
+
+# The runtime and the Microsoft.Extensions packages get their patches together, so a lower one lacks security fixes.
+check_runtime() {
+  local runtime packages
+  [[ $version != *-dev* && ${KVORUM_UNPUBLISHED:-} != 1 ]] || return 0
+  runtime=$(grep -oP '<RuntimePatch>\K[^<]+' src/Kvorum.Cli/Properties/Native.targets)
+  packages=$(grep -oP 'Include="Microsoft.Extensions.Logging.Abstractions" Version="\K[^"]+' Directory.Packages.props)
+  printf '%s\n' "$packages" "$runtime" | sort -CV ||
+    fail "expected RuntimePatch $packages or later in src/Kvorum.Cli/Properties/Native.targets, found $runtime." \
+      "For a release that you will not publish, set KVORUM_UNPUBLISHED=1."
 }
 
 for tool in dotnet objdump dpkg dpkg-deb zip jq helm syft; do
@@ -37,6 +49,7 @@ heading=$(grep -m 1 -E "^## ($number(-dev)?|${number%.0})( |$)" CHANGELOG.md) ||
   fail "CHANGELOG.md has no section for $number."
 [[ $version != "$number" || $heading != *-dev* ]] ||
   fail "remove '-dev' from the heading in CHANGELOG.md before you tag."
+check_runtime
 # A build finds the version itself, but only after the restore, from which kvorum.deps.json takes its versions.
 options=(-v quiet)
 [[ $version == *-dev* ]] || options+=("-p:Version=$version")
@@ -75,7 +88,7 @@ make_deb() {
   mkdir -p "$tree/usr/bin" "$tree/lib/systemd/system"
   ln -s ../lib/kvorum/kvorum "$tree/usr/bin/kvorum"
   sed s,/usr/local/bin/,/usr/bin/, deploy/systemd/kvorum.service > "$tree/lib/systemd/system/kvorum.service"
-  install -D -m 644 deploy/debian/kvorum.json "$tree/etc/kvorum/kvorum.json"
+  install -D -m 640 deploy/debian/kvorum.json "$tree/etc/kvorum/kvorum.json" # postinst sets its group.
   install -D -m 644 LICENSE "$tree/usr/share/doc/kvorum/copyright"
   install -m 644 "$work/program/THIRD-PARTY-NOTICES.txt" "$tree/usr/share/doc/kvorum"
   install -D -m 644 -t "$tree/usr/share/kvorum" deploy/prometheus/alerts.yml
@@ -84,7 +97,8 @@ make_deb() {
   glibc=$(objdump -T "$work"/program/{kvorum,librocksdb.so} | grep -oP 'GLIBC_\K[0-9.]+' | sort -V | tail -n 1)
   sed "s/@VERSION@/$deb_version/; s/@ARCHITECTURE@/$architecture/; s/@GLIBC@/$glibc/
     s/@SIZE@/$(du -sk "$tree" | cut -f 1)/" deploy/debian/control > "$tree/DEBIAN/control"
-  dpkg-deb --root-owner-group -Zgzip --build "$tree" "$work/release/kvorum_${deb_version}_$architecture.deb" > /dev/null
+  # The file's name has no tilde, because GitHub would replace it, and the checksums would name a missing file.
+  dpkg-deb --root-owner-group -Zgzip --build "$tree" "$work/release/kvorum_${version}_$architecture.deb" > /dev/null
 }
 
 # The chart of a tag runs the image of its version.

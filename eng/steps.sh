@@ -95,6 +95,7 @@ step_release() {
   tune_sdk
   tests/Kvorum.Package.Tests/clone.sh "$RESULTS/clone"
   cd "$RESULTS"
+  local -x KVORUM_UNPUBLISHED=1
   if is_long; then clone/eng/release.sh release; else clone/eng/release.sh release win-x64; fi
   mkdir unpacked
   tar -xzf release/*-linux-"$(dpkg --print-architecture)".tar.gz --strip-components 1 -C unpacked

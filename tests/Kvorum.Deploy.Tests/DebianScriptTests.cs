@@ -23,6 +23,15 @@ public sealed class DebianScriptTests
     public async Task A_new_installation_and_a_purged_machine_without_data_have_none(string commands) =>
         Assert.Equal("", await DropInsAfterAsync(commands));
 
+    [Fact]
+    public Task Only_root_and_the_service_read_the_settings_and_an_upgrade_keeps_the_operators_choice() =>
+        DropInsAfterAsync("""
+            systemd 257; file=/etc/kvorum/kvorum.json
+            dpkg -i 1.deb; test $(stat -c %U:%G:%a $file) = root:kvorum:640
+            chgrp daemon $file; dpkg -i 2.deb; test $(stat -c %G:%a $file) = daemon:640
+            rm $file; dpkg -i 2.deb
+            """);
+
     private static async Task<string> DropInsAfterAsync(string commands)
     {
         Tool.Require("dpkg", "Debian package dpkg");

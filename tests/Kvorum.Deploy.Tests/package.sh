@@ -14,6 +14,8 @@ mount -t tmpfs none $root/run
 
 tree=/run/package/tree
 install -D -m 755 -t $tree/DEBIAN deploy/debian/{postinst,prerm,postrm}
+install -D -m 640 -t $tree/etc/kvorum deploy/debian/kvorum.json
+echo /etc/kvorum/kvorum.json > $tree/DEBIAN/conffiles
 for version in 1 2; do
   sed "/^Depends/d; s/@VERSION@/$version/; s/@ARCHITECTURE@/all/; s/@SIZE@/1/" deploy/debian/control \
     > $tree/DEBIAN/control

@@ -18,9 +18,9 @@ if [[ $program == *.deb ]]; then
   cp "$program" $root/kvorum.deb
   chroot $root dpkg --install /kvorum.deb > /dev/null
 else # As docs/guide/server.md says.
-  useradd --root $root --system kvorum
+  useradd --root $root --system --user-group kvorum
   install -m 755 "$program" $root/usr/local/bin/kvorum
-  install -D -m 644 deploy/debian/kvorum.json $root/etc/kvorum/kvorum.json
+  install -D -m 640 -g "$(chroot $root id -g kvorum)" deploy/debian/kvorum.json $root/etc/kvorum/kvorum.json
   install -D -m 644 deploy/prometheus/alerts.yml $root/usr/share/kvorum/alerts.yml
   install -m 644 deploy/systemd/kvorum.service $root/etc/systemd/system/
 fi

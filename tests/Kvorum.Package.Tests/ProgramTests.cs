@@ -24,6 +24,7 @@ public sealed class ProgramTests(PackageFeed feed)
               grep -q "^$part" archive/THIRD-PARTY-NOTICES.txt
               for zip in "$0"/*.zip; do (($(unzip -p "$zip" '*/THIRD-PARTY-NOTICES.txt' | grep -c "^$part") > 0)); done
             done
+            [[ $(stat -c %a deb/etc/kvorum/kvorum.json) == 640 ]]
             grep -q '^ExecStart=/usr/bin/kvorum ' deb/lib/systemd/system/kvorum.service
             """, release);
 

@@ -95,7 +95,7 @@ public sealed class RehearsalTests : IDisposable
 
     private async Task ReleaseAsync(string version)
     {
-        await RunAsync($"git tag v{version}\neng/release.sh ../{version} win-x64");
+        await RunAsync($"git tag v{version}\nKVORUM_UNPUBLISHED=1 eng/release.sh ../{version} win-x64");
         using var files = new ReleaseFiles(_folder.At(version));
         Assert.Equal(version, await files.ReadVersionAsync());
         Assert.DoesNotContain("-dev", await files.RunAsync("find unpacked -name '*.deps.json' -exec cat {} +"));

@@ -53,9 +53,7 @@ internal sealed class ReleaseFiles(string folder) : IDisposable
         var version = await RunAsync("sed -n '1s/^# Kvorum //p' release/RELEASE-NOTES.md");
         var debianVersion = version.Replace('-', '~');
         Assert.Equal(debianVersion, await RunAsync("dpkg-deb --field release/*.deb Version"));
-        Assert.All(
-            Directory.GetFiles(folder, "?vorum*"),
-            file => Assert.Contains(file.EndsWith(".deb", StringComparison.Ordinal) ? debianVersion : version, file));
+        Assert.All(Directory.GetFiles(folder, "?vorum*"), file => Assert.Contains(version, file));
 
         var reported = await RunAsync($"""
             dpkg-deb -x release/*.deb deb
