@@ -12,6 +12,6 @@ internal static partial class Log
     public static partial void AuditNotWritten(this ILogger logger, string lines);
 
     [LoggerMessage(2751, LogLevel.Warning,
-        "User \"{User}\" logged in with an empty password, as can anybody who knows the name. Set a password.")]
-    public static partial void EmptyPasswordAccepted(this ILogger logger, string user);
+        "Refused the login of user \"{User}\", whose stored password is empty. Set a password.")]
+    public static partial void EmptyPasswordRefused(this ILogger logger, string user);
 }

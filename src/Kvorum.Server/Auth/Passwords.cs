@@ -31,6 +31,7 @@ internal sealed partial class Passwords(int cost, ILogger logger, TimeProvider t
 
     private readonly Lock _lock = new();
     private readonly HashQueue _queue = new();
+    private readonly LogThrottle _emptyLogins = new(time);
     private readonly long _createdAt = time.GetTimestamp();
     private readonly TimeSpan[] _bucketsEmptyAt = new TimeSpan[2 * Buckets];
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
@@ -97,7 +98,7 @@ internal sealed partial class Passwords(int cost, ILogger logger, TimeProvider t
         async Task<bool> CheckAsync(TimeSpan delay)
         {
             await Task.Delay(delay, time).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            var isCorrect = await _queue.RunAsync(source, () => Matches(hash, password)).ConfigureAwait(false);
+            var isCorrect = await _queue.RunAsync(source, () => Admits(name, hash, password)).ConfigureAwait(false);
             lock (_lock)
             {
                 if (isCorrect)
@@ -110,13 +111,22 @@ internal sealed partial class Passwords(int cost, ILogger logger, TimeProvider t
                 }
             }
 
-            if (isCorrect && password.Length == 0)
-            {
-                logger.EmptyPasswordAccepted(UserInputText.Escape(name));
-            }
-
             return isCorrect;
         }
+    }
+
+    /// <summary>etcd and release 0.2 stored the hash of an empty password, which must admit nobody.</summary>
+    private bool Admits(string name, string? hash, string password)
+    {
+        // bcrypt repeats the password with a terminating zero, so zeros have the same hash as an empty password.
+        var isEmpty = password.Take(BytesMax).All(letter => letter == '\0');
+        var matches = Matches(hash, password);
+        if (matches && isEmpty && _emptyLogins.IsWorthLogging(name))
+        {
+            logger.EmptyPasswordRefused(UserInputText.Escape(name));
+        }
+
+        return matches && !isEmpty;
     }
 
     private bool Matches(string? hash, string password)

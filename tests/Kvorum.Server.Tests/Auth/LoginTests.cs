@@ -77,7 +77,8 @@ public sealed class LoginTests
         await cluster.AdminAsync("user/changepw", new { name = "alice", password = "" });
         Assert.Equal(401, await cluster.StatusAsync(Alice, "GET /"));
 
-        foreach (var name in (string[])["added", "alice"])
+        await cluster.AdminAsync("user/add", new { name = "imported", hashedPassword = EmptyHash() });
+        foreach (var name in (string[])["added", "alice", "imported"])
         {
             var login = new { name, password = "" };
             Assert.Equal(401, await cluster.StatusAsync(Basic(name, ""), "GET /"));
@@ -101,6 +102,7 @@ public sealed class LoginTests
         Assert.Equal(403, await GatewayStatusAsync("/dashboard/v3", "same-origin")); // The name is no user's yet.
         await cluster.AdminAsync("user/add", new { name = "client", password = "" }); // As etcd's own tests do.
         await cluster.AdminAsync("user/grant", new { user = "client", role = "app" });
+        await cluster.AdminAsync("user/changepw", new { name = "alice", hashedPassword = EmptyHash() });
 
         Assert.Equal(200, await cluster.StatusAsync(null, "GET /"));
         Assert.Equal(400, await cluster.StatusAsync(null, "POST /v3/maintenance/status", new { }));
@@ -160,7 +162,7 @@ public sealed class LoginTests
     }
 
     [Fact]
-    public async Task A_stored_empty_password_is_logged_once_when_it_admits_somebody()
+    public async Task A_stored_empty_password_admits_nobody_and_is_logged_once()
     {
         using var logs = new Peers.RecordingLoggers();
         var passwords = new Passwords(4, logs, TimeProvider.System);
@@ -169,10 +171,12 @@ public sealed class LoginTests
 
         Assert.False(await passwords.VerifyAsync("alice", set, "", null));
         Assert.True(await passwords.VerifyAsync("alice", set, "set", null));
-        Assert.True(await passwords.VerifyAsync("old", empty, "", null));
-        Assert.True(await passwords.VerifyAsync("old", empty, "", null));
+        foreach (var same in (string[])["", "", "\0", new string('\0', Passwords.BytesMax) + "ignored"])
+        {
+            Assert.False(await passwords.VerifyAsync("old", empty, same, null));
+        }
 
-        Assert.Contains("\"old\" logged in with an empty password", Assert.Single(logs.Messages));
+        Assert.Contains("\"old\", whose stored password is empty", Assert.Single(logs.Messages));
     }
 
     [Theory]
@@ -210,4 +214,8 @@ public sealed class LoginTests
         await spare.GetUntilAsync(2, "/readyz", 200);
         Assert.Equal(401, (await spare.GetAsync(2, "/v1/kv/a")).Status);
     }
+
+    /// <summary>What etcd stores for an empty password, in the form of its API.</summary>
+    private static string EmptyHash() =>
+        Convert.ToBase64String(System.Text.Encoding.ASCII.GetBytes(BCrypt.Net.BCrypt.HashPassword("", 4)));
 }
