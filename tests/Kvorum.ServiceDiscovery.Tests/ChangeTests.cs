@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Primitives;
 using Microsoft.Extensions.ServiceDiscovery;
 using Microsoft.Extensions.Time.Testing;
@@ -56,6 +57,56 @@ public sealed class ChangeTests(SharedNode node) : IClassFixture<SharedNode>
         Assert.Equal([Entries.Url(2), Entries.Url(3)], await caller.ResolveAsync(Query));
         Assert.Single(caller.Logged($"'{_name}' has no entry left"));
         await AdvanceUntilAsync(async () => await caller.ResolveAsync(Query) is []);
+    }
+
+    [Theory]
+    [InlineData(HealthStatus.Healthy)]
+    [InlineData(HealthStatus.Unhealthy)]
+    public async Task The_last_instance_keeps_its_calls_in_ill_health_but_not_after_its_stop(HealthStatus last)
+    {
+        var status = HealthStatus.Healthy;
+        await using var caller = await CallerAsync();
+        await using var service = await App.ServiceAsync(
+            node.Endpoints, _name, options => options.DrainTime = TimeSpan.Zero, builder => builder.Services
+                .AddSingleton<TimeProvider>(_clock).AddHealthChecks()
+                .AddCheck("database", () => new HealthCheckResult(status), ["ready"]));
+        await caller.ResolvesAsync(Query, service.Url);
+        status = last;
+        if (last is HealthStatus.Unhealthy)
+        {
+            await Wait.UntilAsync("the withdrawal", Wait.Usual, () =>
+            {
+                _clock.Advance(TimeSpan.FromMilliseconds(500));
+                return caller.Logged("has no entry left") is [_];
+            });
+        }
+
+        Assert.Equal([service.Url], await caller.ResolveAsync(Query));
+        await service.Web.StopAsync();
+        await CatchUpAsync(caller);
+
+        Assert.Empty(await caller.ResolveAsync(Query));
+        Assert.Empty(await _client.EntriesAsync(_name));
+    }
+
+    [Fact]
+    public async Task A_stop_frees_only_its_own_address_and_only_until_that_registers_again()
+    {
+        await Task.WhenAll(_client.AddAsync(_name, 1), _client.AddAsync(_name, 2), _client.AddAsync(_name, 3));
+        await using var caller = await CallerAsync();
+        await CatchUpAsync(caller);
+        foreach (var port in (int[])[1, 2])
+        {
+            await _client.PutAsync($"services/{_name}/{port}", $$"""{"Op":1,"Addr":"127.0.0.1:{{port}}"}""");
+        }
+
+        await caller.ResolvesAsync(Query, Entries.Url(3));
+        await _client.AddAsync(_name, 2);
+        await CatchUpAsync(caller);
+        await _client.DeleteAsync(KeyRange.Prefix($"services/{_name}/"));
+        await caller.LogsAsync("has no entry left");
+
+        await caller.ResolvesAsync(Query, Entries.Url(2), Entries.Url(3));
     }
 
     [Fact]

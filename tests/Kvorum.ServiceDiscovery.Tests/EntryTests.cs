@@ -31,7 +31,7 @@ public sealed class EntryTests(SharedNode node)
         ("""{"Addr":"a:1","Urls":["http://a:1?secret"]}""", null),
         ($$"""{"Addr":"a:1","Metadata":"{{new string('x', 16 * 1024)}}"}""", null),
         ("""{"aDDR":"H1:1","Weight":3,"Metadata":{"a":[1]}}""", "http://h1:1"),
-        ("""{"Op":1,"Addr":"h2:2","Metadata":"text","Urls":null}""", "http://h2:2"),
+        ("""{"Op":2,"Addr":"h2:2","Metadata":"text","Urls":null}""", "http://h2:2"),
         ("""{"Op":0,"Addr":"[fd00::3]:3","Metadata":null}""", "http://[fd00::3]:3"),
         ("""{"Addr":"h4:4","Urls":["https://h4:5","http://h4:4/"]}""", "http://h4:4"),
         ("""{"Addr":"h4:4"}""", "http://h4:4"),

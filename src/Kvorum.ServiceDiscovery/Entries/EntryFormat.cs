@@ -11,6 +11,9 @@ internal sealed class EntryFormat : IValueSerializer<ServiceEntry>
 {
     public const int EntryBytesMax = 16 * 1024;
 
+    /// <summary>etcd's Delete. Go's resolver ignores a stored operation, and waits for the deletion.</summary>
+    private const byte StoppedOperation = 1;
+
     private static readonly ServiceEntry TooLarge = Malformed($"it is larger than {EntryBytesMax / 1024} KiB");
     private static readonly ServiceEntry NotJson = Malformed("it is not a JSON object");
     private static readonly ServiceEntry WrongType = Malformed("Op, Addr or Urls has the wrong type");
@@ -27,7 +30,7 @@ internal sealed class EntryFormat : IValueSerializer<ServiceEntry>
         using (var json = new Utf8JsonWriter(buffer))
         {
             json.WriteStartObject();
-            json.WriteNumber("Op", 0);
+            json.WriteNumber("Op", value.IsStopped ? StoppedOperation : 0);
             json.WriteString("Addr", value.Urls[0].Authority);
 
             // Older Go clients pass Metadata on to gRPC, where an object causes a panic (etcd-io/etcd#19700).
@@ -72,7 +75,8 @@ internal sealed class EntryFormat : IValueSerializer<ServiceEntry>
 
     private static ServiceEntry Read(JsonElement entry)
     {
-        if (Find(entry, "Op") is { } operation && !operation.TryGetByte(out _))
+        byte operation = 0;
+        if (Find(entry, "Op") is { } number && !number.TryGetByte(out operation))
         {
             return WrongType;
         }
@@ -93,7 +97,10 @@ internal sealed class EntryFormat : IValueSerializer<ServiceEntry>
             urls.Add(url);
         }
 
-        return new ServiceEntry(urls.Count > 0 ? urls.ToArray() : [address]);
+        return new ServiceEntry(urls.Count > 0 ? urls.ToArray() : [address])
+        {
+            IsStopped = operation == StoppedOperation,
+        };
     }
 
     /// <summary>Finds a member as Go does: in any case, the last of several, and null as if it were missing.</summary>

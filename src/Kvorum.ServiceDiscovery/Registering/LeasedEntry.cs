@@ -4,7 +4,8 @@ namespace Kvorum.Client;
 internal sealed class LeasedEntry(Registry registry, RegistrationSettings settings, ServiceEntry entry)
 {
     private static readonly LeaseOptions Granting = new() { EndsWithClient = true };
-    private static readonly CallOptions Withdrawing = new() { Timeout = TimeSpan.FromSeconds(2) };
+    private static readonly TimeSpan WithdrawalMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RevocationMin = TimeSpan.FromMilliseconds(100);
 
     private readonly Bytes _value = EntryFormat.Instance.Serialize(entry);
     private readonly FailureLevels _failures = new();
@@ -65,11 +66,47 @@ internal sealed class LeasedEntry(Registry registry, RegistrationSettings settin
         }
     }
 
+    /// <summary>Withdraws the key of an instance that keeps its address, so that callers may still use it.</summary>
+    public Task WithdrawAsync(string reason) => RevokeAsync(reason, WithdrawalMax);
+
+    /// <summary>Withdraws the key after telling callers that its address may soon belong to another program.</summary>
+    public async Task WithdrawAtStopAsync()
+    {
+        var startedAt = registry.Time.GetTimestamp();
+        try
+        {
+            using var limit = new CancellationTokenSource(WithdrawalMax);
+            await MarkAsStoppedAsync(limit.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is KvorumClientException or OperationCanceledException)
+        {
+            // A full store refuses the write, but not the revocation. That reports an outage itself.
+        }
+
+        var left = WithdrawalMax - registry.Time.GetElapsedTime(startedAt);
+        await RevokeAsync("the host is stopping", left > RevocationMin ? left : RevocationMin).ConfigureAwait(false);
+    }
+
+    /// <summary>Also after a withdrawal for ill health, because callers may have kept the address since.</summary>
+    private async Task MarkAsStoppedAsync(CancellationToken cancel)
+    {
+        if (!WasWritten)
+        {
+            return;
+        }
+
+        var lease = _attached ?? _lease;
+        var isOwn = lease is null ? Condition.Missing(Key) : Condition.Lease(Key, lease.Id);
+        lease ??= _lease = await registry.Client.GrantLeaseAsync(settings.Ttl, Granting, cancel).ConfigureAwait(false);
+        var mark = Step.Put(Key, EntryFormat.Instance.Serialize(entry with { IsStopped = true }), lease.Id);
+        await registry.Client.CommitAsync(new Transaction().If(isOwn).Then(mark), cancel: cancel).ConfigureAwait(false);
+    }
+
     /// <summary>
     /// Revokes the leases, which also defeats a write that is still under way. Deleting the key instead could remove
     /// the entry of a successor at the same address.
     /// </summary>
-    public async Task WithdrawAsync(string reason)
+    private async Task RevokeAsync(string reason, TimeSpan timeout)
     {
         Lease[] leases = [.. new[] { _attached, _lease }.OfType<Lease>().Distinct()];
         _attached = null;
@@ -82,7 +119,8 @@ internal sealed class LeasedEntry(Registry registry, RegistrationSettings settin
         try
         {
             // Disposal would revoke them too, but does not report a failure.
-            await Task.WhenAll(leases.Select(lease => registry.Client.RevokeLeaseAsync(lease.Id, Withdrawing)))
+            var options = new CallOptions { Timeout = timeout };
+            await Task.WhenAll(leases.Select(lease => registry.Client.RevokeLeaseAsync(lease.Id, options)))
                 .ConfigureAwait(false);
             registry.Logger.Withdrew(Key, reason);
         }

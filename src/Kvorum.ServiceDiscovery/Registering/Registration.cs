@@ -13,18 +13,14 @@ internal sealed class Registration(
         BackgroundCalls.Begin();
         try
         {
-            var problem = await health.FindProblemAsync(stop).ConfigureAwait(false);
-            var reason = "the server has started";
-            while (true)
+            try
             {
-                if (problem is not null)
-                {
-                    registry.Logger.Unhealthy(settings.Name, problem);
-                    await health.WaitUntilAsync(isHealthy: true, stop).ConfigureAwait(false);
-                    reason = "its health checks pass";
-                }
-
-                problem = await ListWhileHealthyAsync(reason, stop).ConfigureAwait(false);
+                await FollowHealthAsync(stop).ConfigureAwait(false);
+            }
+            finally
+            {
+                await (stop.IsCancellationRequested ? entry.WithdrawAtStopAsync() : entry.WithdrawAsync("of an error"))
+                    .ConfigureAwait(false);
             }
         }
         catch (Exception e) when (stop.IsCancellationRequested
@@ -38,6 +34,23 @@ internal sealed class Registration(
         }
     }
 
+    private async Task FollowHealthAsync(CancellationToken stop)
+    {
+        var problem = await health.FindProblemAsync(stop).ConfigureAwait(false);
+        var reason = "the server has started";
+        while (true)
+        {
+            if (problem is not null)
+            {
+                registry.Logger.Unhealthy(settings.Name, problem);
+                await health.WaitUntilAsync(isHealthy: true, stop).ConfigureAwait(false);
+                reason = "its health checks pass";
+            }
+
+            problem = await ListWhileHealthyAsync(reason, stop).ConfigureAwait(false);
+        }
+    }
+
     /// <returns>The health problem that ended the listing.</returns>
     private async Task<string?> ListWhileHealthyAsync(string reason, CancellationToken stop)
     {
@@ -48,10 +61,9 @@ internal sealed class Registration(
         await listed.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(keeping, checking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        var problem = checking.IsCompletedSuccessfully ? await checking.ConfigureAwait(false) : null;
-        await entry.WithdrawAsync(problem ?? (stop.IsCancellationRequested ? "the host is stopping" : "of an error"))
-            .ConfigureAwait(false);
         await first.ConfigureAwait(false); // Throws unless a health check has ended the listing.
+        var problem = await checking.ConfigureAwait(false);
+        await entry.WithdrawAsync(problem ?? "its health checks fail").ConfigureAwait(false);
         return problem;
     }
 }

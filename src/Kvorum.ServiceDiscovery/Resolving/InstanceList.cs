@@ -2,9 +2,9 @@ namespace Kvorum.Client;
 
 /// <summary>
 /// The addresses in use for one name: the registered ones or, for a while after the last entry has gone, those that
-/// went last. A watch cannot tell an expiry from a withdrawal, and instances that lose the cluster together still
-/// serve. A removed address is dropped once a service registers it that did not share it before, because it then
-/// belongs to another process.
+/// went last. Instances that lose the cluster together, or fail the same health check, still serve. A removed address
+/// is dropped when its instance reports its stop, or a service registers it that did not share it before, because it
+/// then belongs to another process.
 /// </summary>
 internal sealed class InstanceList(TimeProvider time)
 {
@@ -35,9 +35,12 @@ internal sealed class InstanceList(TimeProvider time)
     /// <summary>
     /// Takes the addresses that are registered now. Call it periodically too, so that kept ones expire.
     /// </summary>
+    /// <param name="stopped">The addresses whose instances have reported their stop.</param>
     /// <param name="holders">The services that have each address now, listed or not.</param>
     /// <returns>Whether <see cref="Urls"/> has changed.</returns>
-    public bool Update(IEnumerable<ServiceUrl> registered, ILookup<(string Host, int Port), string> holders)
+    public bool Update(
+        IEnumerable<ServiceUrl> registered, IEnumerable<ServiceUrl> stopped,
+        ILookup<(string Host, int Port), string> holders)
     {
         var now = time.GetTimestamp();
         var before = _registered;
@@ -57,6 +60,8 @@ internal sealed class InstanceList(TimeProvider time)
             _removed.RemoveAll(removal => time.GetElapsedTime(removal.At, now) >= KeptMax);
         }
 
+        var freed = stopped.Select(url => url.Listener).ToHashSet();
+        _removed.RemoveAll(removal => freed.Contains(removal.Url.Listener));
         DropTakenAddresses(holders);
         ServiceUrl[] urls = _registered.Length > 0 ? _registered : [.. _removed.Select(removal => removal.Url)];
         var hasChanged = !urls.ToHashSet().SetEquals(Urls);

@@ -56,14 +56,13 @@ internal sealed class ListedService(Registry registry, string listedName, string
             registry.Logger.EntrySkipped(Log.Quote(keyPrefix + key), problem ?? "");
         }
 
-        var registered = entries.SelectMany(one => one.Entry.Urls, (one, url) => (one.Name, Url: url))
-            .ToLookup(one => one.Name, one => one.Url);
+        var byName = entries.ToLookup(one => one.Name, one => one.Entry);
         lock (_lock)
         {
             var hasChanged = false;
-            foreach (var name in _lists.Keys.Union(registered.Select(urls => urls.Key)).ToList())
+            foreach (var name in _lists.Keys.Union(byName.Select(named => named.Key)).ToList())
             {
-                hasChanged |= UpdateList(name, registered[name], holders);
+                hasChanged |= UpdateList(name, byName[name], holders);
             }
 
             if (hasChanged)
@@ -100,11 +99,13 @@ internal sealed class ListedService(Registry registry, string listedName, string
     }
 
     private bool UpdateList(
-        string name, IEnumerable<ServiceUrl> registered, ILookup<(string Host, int Port), string> holders)
+        string name, IEnumerable<ServiceEntry> entries, ILookup<(string Host, int Port), string> holders)
     {
         var list = _lists.GetValueOrDefault(name) ?? new InstanceList(registry.Time);
         var wasKept = list.IsKept;
-        var hasChanged = list.Update(registered, holders);
+        var urls = entries.SelectMany(entry => entry.Urls, (entry, url) => (entry.IsStopped, Url: url))
+            .ToLookup(one => one.IsStopped, one => one.Url);
+        var hasChanged = list.Update(registered: urls[false], stopped: urls[true], holders);
         if (list.IsKept && !wasKept)
         {
             registry.Logger.LastAddressesKept(Log.Quote(name), InstanceList.KeptMax.TotalMinutes);

@@ -89,11 +89,15 @@ internal sealed class RegistryCopy(Registry registry, string folder, string keyP
             // Take all pending changes first, so that a burst costs one pass over the entries.
             var affected = new HashSet<ListedService>();
             var written = new HashSet<(string Host, int Port)>();
+
+            // The entry of a stopped instance is deleted at once, so the dictionary may no longer have it.
+            var latest = new Dictionary<string, ServiceEntry>();
             while (next.IsCompleted && await next.ConfigureAwait(false))
             {
                 if (Find(NameOf(_keyStart + changes.Current.Key)) is { } service)
                 {
                     affected.Add(service);
+                    latest[changes.Current.Key] = changes.Current.Value;
                 }
 
                 if (!changes.Current.IsRemoved)
@@ -114,14 +118,17 @@ internal sealed class RegistryCopy(Registry registry, string folder, string keyP
                 due = Task.Delay(UpdateInterval, registry.Time, stop);
             }
 
-            Update(affected, entries);
+            Update(affected, entries, latest);
             _attempted.TrySetResult();
             await Task.WhenAny(next, due).ConfigureAwait(false);
         }
     }
 
     /// <summary>Reads the dictionary at one revision, so that no list shows a part of a transaction.</summary>
-    private void Update(HashSet<ListedService> services, DistributedDictionary<ServiceEntry> entries)
+    /// <param name="latest">The last value of each key that has changed or gone since the previous call.</param>
+    private void Update(
+        HashSet<ListedService> services, DistributedDictionary<ServiceEntry> entries,
+        Dictionary<string, ServiceEntry> latest)
     {
         if (services.Count == 0)
         {
@@ -129,11 +136,11 @@ internal sealed class RegistryCopy(Registry registry, string folder, string keyP
         }
 
         var all = (
-            from entry in entries
+            from entry in entries.Concat(latest.Where(change => change.Value.IsStopped))
             let key = _keyStart + entry.Key
             select (Name: NameOf(key), Key: key, Entry: entry.Value)).ToList();
         var found = all.ToLookup(one => Find(one.Name));
-        var holders = all.Where(one => one.Name != "")
+        var holders = all.Where(one => one.Name != "" && !one.Entry.IsStopped)
             .SelectMany(one => one.Entry.Urls, (one, url) => (url.Listener, one.Name))
             .ToLookup(one => one.Listener, one => ServiceNames.ServiceOf(one.Name) ?? one.Name);
         foreach (var service in services)
