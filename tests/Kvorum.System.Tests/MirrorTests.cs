@@ -92,6 +92,34 @@ public sealed class MirrorTests : IDisposable
         Assert.Equal(0, await up.WaitForExitAsync(Wait.Usual));
     }
 
+    [Fact]
+    public async Task The_redis_of_a_secure_cluster_needs_a_password_that_only_its_user_can_read()
+    {
+        RequireRedis();
+        var port = FreePorts.Block(10);
+        var data = _directory.At("cluster");
+        Directory.CreateDirectory($"{data}/n1.redis"); // As an earlier release left it.
+        using var up = Up(port, "--secure", "--mirror-each", "--nodes", "1");
+        var redis = (await MirrorPortsAsync(up))[0];
+        var password = (await File.ReadAllTextAsync($"{data}/redis-password")).Trim();
+
+        using var put = await KvorumProcess.RunAsync(
+        [
+            "put", "card", "4111", $"--endpoints=https://127.0.0.1:{port}", $"--cacert={data}/tls/ca.crt",
+            "--user=root", $"--password-file={data}/root-password",
+        ]);
+        await Wait.UntilAsync("the key", Wait.Usual, async () =>
+            await AskAsync(redis, "--no-auth-warning", "--pass", password, "GET", "card") == "4111");
+
+        Assert.StartsWith("NOAUTH", await AskAsync(redis, "GET", "card"), StringComparison.Ordinal);
+        Assert.DoesNotContain(password, up.Output + up.Errors, StringComparison.Ordinal);
+        Assert.Equal(
+            "600\n700\n600",
+            (await Tool.RunAsync("sh", data, "-c", "stat -c %a redis-password n1.redis n1.log")).Trim());
+        up.Signal(KvorumProcess.SigTerm);
+        Assert.Equal(0, await up.WaitForExitAsync(Wait.Usual));
+    }
+
     public void Dispose()
     {
         _http.Dispose();

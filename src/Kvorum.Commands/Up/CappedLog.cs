@@ -1,3 +1,5 @@
+using Kvorum.Storage;
+
 namespace Kvorum.Commands.Up;
 
 /// <summary>A node's log file, rotated by size. One previous file is kept.</summary>
@@ -99,7 +101,7 @@ internal sealed class CappedLog : IDisposable
     }
 
     private StreamWriter Open() =>
-        new(new FileStream(FilePath, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete))
+        new(OwnerOnly.Open(FilePath, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete))
         {
             AutoFlush = true,
         };

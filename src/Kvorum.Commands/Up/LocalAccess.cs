@@ -14,6 +14,7 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private readonly string _passwordPath = Path.GetFullPath(Path.Combine(dataDir, "root-password"));
+    private readonly string _redisPasswordPath = Path.GetFullPath(Path.Combine(dataDir, "redis-password"));
 
     /// <summary>
     /// Set once authentication has been enabled. Nodes that start afterwards do not get --await-auth, because they must
@@ -32,6 +33,9 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
     /// <summary>The path of the file with root's password; null if that file does not exist.</summary>
     public string? PasswordPath => File.Exists(_passwordPath) ? _passwordPath : null;
 
+    /// <summary>The path of the file with the mirrors' password; null if that file does not exist.</summary>
+    public string? RedisPasswordPath => File.Exists(_redisPasswordPath) ? _redisPasswordPath : null;
+
     public string[] ServeFlags => Certificates is null ? []
         : _wasSecured ? Certificates.ServeFlags
         : [.. Certificates.ServeFlags, AwaitAuth];
@@ -45,6 +49,17 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
         Tls = Certificates is null ? null : KvorumTls.FromFiles(Certificates.CaPath),
         Timeout = Timeout,
     });
+
+    /// <summary>Gives a secure cluster's mirrors a password, and returns <see cref="RedisPasswordPath"/>.</summary>
+    public string? ProtectRedis()
+    {
+        if (Certificates is not null && RedisPasswordPath is null)
+        {
+            CreatePassword(_redisPasswordPath);
+        }
+
+        return RedisPasswordPath;
+    }
 
     /// <summary>
     /// Enables authentication if it is off. Until that is done, the nodes of a new cluster refuse all other clients.
@@ -68,14 +83,16 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
         }
     }
 
+    private static void CreatePassword(string path) => NewFile.Write(
+        path, $"{RandomNumberGenerator.GetHexString(PasswordDigits, lowercase: true)}\n", NewFile.Private);
+
     private async Task EnableAsync(AuthClient auth)
     {
         if (!(await auth.ListUsersAsync().ConfigureAwait(false)).Contains(AuthClient.Root))
         {
             if (PasswordPath is null)
             {
-                var password = RandomNumberGenerator.GetHexString(PasswordDigits, lowercase: true);
-                NewFile.Write(_passwordPath, $"{password}\n", NewFile.Private);
+                CreatePassword(_passwordPath);
             }
 
             await auth.AddUserAsync(AuthClient.Root, ReadPassword()).ConfigureAwait(false);

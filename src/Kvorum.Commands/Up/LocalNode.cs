@@ -193,10 +193,11 @@ internal sealed class LocalNode : IDisposable
     public bool DetectForeign() => IsForeign = IsServed;
 
     /// <summary>Configures a Redis mirror. Call it before <see cref="Start"/>.</summary>
-    public void MirrorTo(string url)
+    public void MirrorTo(string url, string? passwordPath)
     {
         MirrorUrl = url;
-        Command = [.. Command, "--mirror", url];
+        var options = passwordPath is null ? "" : $"?password-file={Uri.EscapeDataString(passwordPath)}";
+        Command = [.. Command, "--mirror", url + options];
     }
 
     /// <summary>Starts the node's process, or restarts it after an exit.</summary>

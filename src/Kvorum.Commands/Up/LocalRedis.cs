@@ -2,8 +2,11 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Text;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
+using Kvorum.Storage;
 
 namespace Kvorum.Commands.Up;
 
@@ -39,10 +42,12 @@ internal sealed class LocalRedis : IDisposable
     private readonly string _program;
     private readonly string _directory;
     private readonly string _port;
+    private readonly string[] _login;
     private readonly Process _process;
 
-    private LocalRedis(string program, string directory, int port)
+    private LocalRedis(string program, string directory, int port, string[] login)
     {
+        _login = login;
         _program = program;
         _directory = directory;
         _port = port.ToString(CultureInfo.InvariantCulture);
@@ -76,17 +81,26 @@ internal sealed class LocalRedis : IDisposable
     /// any free port if that is busy.
     /// </summary>
     /// <param name="program">The path from <see cref="Find"/>.</param>
-    public static IReadOnlyList<LocalRedis> StartEach(string program, IReadOnlyList<LocalNode> nodes)
+    /// <param name="passwordPath">The file with the servers' password; null for none.</param>
+    public static IReadOnlyList<LocalRedis> StartEach(
+        string program, IReadOnlyList<LocalNode> nodes, string? passwordPath)
     {
+        // Other users can read a command line, so it gets only the password's hash.
+        var password = passwordPath is null ? null : PasswordFile.Read("kvorum up", passwordPath);
+        string[] login = password is null ? [] :
+        [
+            "--user", "default", "on", "~*", "+@all",
+            $"#{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(password)))}",
+        ];
         var started = new List<LocalRedis>();
         try
         {
             foreach (var node in nodes)
             {
                 var redis = new LocalRedis(
-                    program, $"{node.DataDir}{DirectorySuffix}", FreePort(node.PeerUrl.Port + 1));
+                    program, $"{node.DataDir}{DirectorySuffix}", FreePort(node.PeerUrl.Port + 1), login);
                 started.Add(redis);
-                node.MirrorTo(redis.Url);
+                node.MirrorTo(redis.Url, passwordPath);
             }
 
             return started;
@@ -132,7 +146,7 @@ internal sealed class LocalRedis : IDisposable
 
     private Process Start()
     {
-        Directory.CreateDirectory(_directory);
+        new FileDisk().CreateDirectory(_directory); // For this user alone, also if it exists.
 
         // Start Redis in a new Unix session, so that Ctrl-C reaches only 'up', which then stops Redis.
         var start = new ProcessStartInfo(ProgramPath.ToStart("setsid"))
@@ -151,7 +165,7 @@ internal sealed class LocalRedis : IDisposable
     private string[] CommandIn(string directory) =>
     [
         _program, "--port", _port, "--bind", "127.0.0.1", "--dir", directory, "--appendonly", "yes", "--save", "",
-        "--logfile", LogFile,
+        .. _login, "--logfile", LogFile,
     ];
 
     /// <summary>Whether the data directory has Redis data from an earlier run with mirrors.</summary>

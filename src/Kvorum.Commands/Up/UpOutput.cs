@@ -203,9 +203,14 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         ];
     }
 
-    private static IEnumerable<string> MirrorExamples(IEnumerable<LocalNode> nodes) => nodes
-        .Select(node => node.MirrorUrl).OfType<string>()
-        .Select(url => $"redis-cli -p {new Uri(url).Port.ToString(CultureInfo.InvariantCulture)} GET greeting");
+    private IEnumerable<string> MirrorExamples(IEnumerable<LocalNode> nodes)
+    {
+        var login = access.RedisPasswordPath is { } path
+            ? $"REDISCLI_AUTH=$(cat {UserInputText.ShellWord(path)}) "
+            : "";
+        return nodes.Select(node => node.MirrorUrl).OfType<string>().Select(url => string.Create(
+            CultureInfo.InvariantCulture, $"{login}redis-cli -p {new Uri(url).Port} GET greeting"));
+    }
 
     /// <summary>Returns the dashboard's URL on the first node, with 'localhost' as the host name.</summary>
     private string DashboardOf(IReadOnlyList<LocalNode> nodes) =>

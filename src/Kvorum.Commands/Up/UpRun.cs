@@ -66,7 +66,7 @@ internal static class UpRun
             : null;
         using var status = new NodeStatus(nodes, access);
         var watch = new ClusterMonitor(status, output, stop.Task);
-        var mirrors = redis is not null ? LocalRedis.StartEach(redis, own) : [];
+        var mirrors = redis is not null ? LocalRedis.StartEach(redis, own, access.ProtectRedis()) : [];
         var mirrorWatch = LocalRedis.WatchAsync(mirrors, stop.Task);
         try
         {

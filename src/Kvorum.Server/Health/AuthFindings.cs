@@ -13,8 +13,8 @@ internal static class AuthFindings
             Severity.Weak, "peer-ca-shared", "any client's certificate is also accepted on the peer port",
             "Use a separate CA for --peer-trusted-ca-file, or set --peer-cert-allowed-cn."),
         new(
-            Severity.Weak, "mirror-open", "the Redis mirror holds all keys and requires no credentials",
-            "Require a password or a client certificate in Redis, and add it to --mirror."),
+            Severity.Weak, "mirror-open", "the Redis mirror holds all keys and is declared public",
+            "Require a password or a client certificate in Redis, and put it into --mirror in place of public=true."),
         new(
             Severity.Weak, "credentials-in-clear-text", "passwords and tokens cross the network unencrypted",
             "Use https:// in --listen-client-urls."),

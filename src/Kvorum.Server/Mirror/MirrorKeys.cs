@@ -22,6 +22,7 @@ internal sealed class MirrorKeys
         UnleasedRevision = Own("unleased_revision"u8);
         AppliedIndex = Own("applied_index"u8);
         StateHash = Own("state_hash"u8);
+        Absent = Own("absent"u8);
         Pattern = [.. PatternOf(_prefix), (byte)'*'];
     }
 
@@ -54,6 +55,9 @@ internal sealed class MirrorKeys
 
     /// <summary>The key that holds the node's state hash at the applied index, as 16 hexadecimal digits.</summary>
     public byte[] StateHash { get; }
+
+    /// <summary>A key that is never written, for testing who may read.</summary>
+    public byte[] Absent { get; }
 
     /// <summary>The SCAN pattern for all keys that the mirror manages.</summary>
     public byte[] Pattern { get; }

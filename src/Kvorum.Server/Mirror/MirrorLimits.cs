@@ -61,6 +61,9 @@ internal static class MirrorLimits
     /// </summary>
     public static readonly TimeSpan LeaseGrace = TimeSpan.FromSeconds(10);
 
+    /// <summary>How long it counts that Redis has refused a client without credentials.</summary>
+    public static readonly TimeSpan ExposureInterval = TimeSpan.FromSeconds(10);
+
     /// <summary>The interval at which a long resynchronisation logs its progress.</summary>
     public static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
 }

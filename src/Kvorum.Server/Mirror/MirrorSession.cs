@@ -31,6 +31,7 @@ internal sealed partial class MirrorSession
     private readonly byte[] _token;
     private readonly MirrorClaim _claim;
     private readonly RedisConnection _connection;
+    private readonly MirrorExposure _exposure;
     private readonly List<RedisRequest> _requests = [];
     private readonly SemaphoreSlim _eventsReady = new(0);
     private readonly LeasedKeys _leased;
@@ -68,7 +69,8 @@ internal sealed partial class MirrorSession
     /// </param>
     public MirrorSession(
         MirrorTarget target, IKvorum kvorum, MirrorStatusPublisher publisher, byte[] token, MirrorClaim claim,
-        LeasedKeys leased, TimeSpan compareInterval, ILogger logger, TimeProvider time, RedisConnection connection)
+        LeasedKeys leased, TimeSpan compareInterval, ILogger logger, TimeProvider time, RedisConnection connection,
+        MirrorExposure exposure)
     {
         _target = target;
         _keys = new MirrorKeys(target.Prefix);
@@ -80,6 +82,7 @@ internal sealed partial class MirrorSession
         _logger = logger;
         _time = time;
         _connection = connection;
+        _exposure = exposure;
         _leased = leased;
     }
 
@@ -92,6 +95,7 @@ internal sealed partial class MirrorSession
     {
         var found = await ReadMetadataAsync(cancel).ConfigureAwait(false);
         await RequireOwnAsync(found, cancel).ConfigureAwait(false);
+        await RequirePrivateAsync(!_target.TakesOver || found.Cluster == ClusterId, cancel).ConfigureAwait(false);
         await LookForEvictionAsync(cancel).ConfigureAwait(false);
         _fence = found.Session;
         if (mustFill || !await CanContinueAsync(found, cancel).ConfigureAwait(false)
@@ -326,6 +330,7 @@ internal sealed partial class MirrorSession
     {
         if (withMetadata)
         {
+            await RequirePrivateAsync(holdsMirror: true, cancel).ConfigureAwait(false);
             AddMetadata();
         }
 

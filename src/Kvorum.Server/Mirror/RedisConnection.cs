@@ -49,8 +49,9 @@ internal sealed class RedisConnection : IDisposable
         try
         {
             await connection.OpenAsync(target, cancel).ConfigureAwait(false);
-            RedisRequest[] login = target.User is { } user ? [new("AUTH", user, target.Password ?? "")]
-                : target.Password is { Length: > 0 } password ? [new("AUTH", password)] : [];
+            var password = PasswordOf(target);
+            RedisRequest[] login = target.User is { } user ? [new("AUTH", user, password)]
+                : password.Length > 0 ? [new("AUTH", password)] : [];
             var responses = await connection.AskAsync([.. login, new("SELECT", target.Database), new("PING")], cancel)
                 .ConfigureAwait(false);
             connection._isInHandshake = false;
@@ -61,6 +62,15 @@ internal sealed class RedisConnection : IDisposable
             connection.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Sends requests on a new connection that has neither a password nor a client certificate.</summary>
+    public static async Task<List<RespValue>> AskAsStrangerAsync(
+        MirrorTarget target, IEnumerable<RedisRequest> requests, CancellationToken cancel)
+    {
+        using var connection = new RedisConnection { _isInHandshake = false };
+        await connection.OpenAsync(target with { CertificatePath = null }, cancel).ConfigureAwait(false);
+        return await connection.AskAsync(requests, cancel).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -101,6 +111,18 @@ internal sealed class RedisConnection : IDisposable
     {
         _stream.Dispose();
         _socket.Dispose();
+    }
+
+    private static string PasswordOf(MirrorTarget target)
+    {
+        try
+        {
+            return target.LoadPassword() ?? "";
+        }
+        catch (ArgumentException error)
+        {
+            throw new MirrorException(MirrorState.Refused, error.Message);
+        }
     }
 
     private async Task OpenAsync(MirrorTarget target, CancellationToken cancel)

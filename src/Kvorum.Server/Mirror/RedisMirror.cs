@@ -11,9 +11,10 @@ namespace Kvorum.Server.Mirror;
 /// Keeps a Redis server in sync with this node's applied state. Redis failures never affect the node: they are reported
 /// and retried.
 /// </summary>
+/// <param name="needsLogin">See <see cref="MirrorExposure"/>.</param>
 internal sealed class RedisMirror(
     MirrorTarget target, IKvorum kvorum, TimeSpan compareInterval, Func<CancellationToken> nodeStreamsEnd,
-    string dataPath, ILogger logger, TimeProvider time)
+    Func<bool?> needsLogin, string dataPath, ILogger logger, TimeProvider time)
 {
     private readonly byte[] _token = RandomNumberGenerator.GetItems("0123456789abcdef"u8, 16);
     private readonly LogThrottle _reasons = new(time);
@@ -29,8 +30,8 @@ internal sealed class RedisMirror(
     public static RedisMirror? Of(ServerContext context, ILoggerFactory loggers) => context.Options.Mirror is { } url
         ? new RedisMirror(
             MirrorTarget.Parse(url), context.Gate.ForServer(), context.Options.MirrorCompareInterval,
-            () => context.Lifetime.NodeStreamsEnd, context.Options.DataPath, loggers.CreateLogger<RedisMirror>(),
-            context.Time)
+            () => context.Lifetime.NodeStreamsEnd, () => NeedsLogin(context.Gate), context.Options.DataPath,
+            loggers.CreateLogger<RedisMirror>(), context.Time)
         : null;
 
     /// <summary>Runs until it is stopped, and leaves the data in Redis.</summary>
@@ -54,6 +55,9 @@ internal sealed class RedisMirror(
         }
     }
 
+    private static bool? NeedsLogin(RequestGate gate) =>
+        gate.AwaitsAuth ? true : gate.IsAuthKnown ? gate.Auth.IsEnabled : null;
+
     private async Task RunOnceAsync(CancellationToken stop)
     {
         var before = Publisher.Current;
@@ -64,7 +68,8 @@ internal sealed class RedisMirror(
             using var end = CancellationTokenSource.CreateLinkedTokenSource(stop, nodeStreamsEnd());
             using var connection = await RedisConnection.ConnectAsync(target, end.Token).ConfigureAwait(false);
             var session = new MirrorSession(
-                target, kvorum, Publisher, _token, _claim, _leased, compareInterval, logger, time, connection);
+                target, kvorum, Publisher, _token, _claim, _leased, compareInterval, logger, time, connection,
+                new MirrorExposure(target, needsLogin, time));
             var size = before.State is MirrorState.Full ? _size : null;
             await session.RunAsync(mustFill, size, end.Token).ConfigureAwait(false);
         }

@@ -10,15 +10,23 @@ namespace Kvorum.Server;
 internal sealed record MirrorTarget(string Host, int Port, int Database)
 {
     public const string Expected =
-        "redis://[[USER]:PASSWORD@]HOST[:PORT][/DB][?prefix=TEXT&lists=true&takeover=true]"
+        "redis://[[USER]:PASSWORD@]HOST[:PORT][/DB][?prefix=TEXT&lists=true&takeover=true&public=true"
+            + "&password-file=FILE]"
             + " or, for TLS, rediss://...[?cacert=FILE&cert=FILE&key=FILE]";
 
     private const int PortDefault = 6379;
     private const int PrefixBytesMax = 1_024;
+    private const int PasswordBytesMax = 4_096;
 
     public string? User { get; init; }
 
     public string? Password { get; init; }
+
+    /// <summary>The file that holds the password, in place of <see cref="Password"/>.</summary>
+    public string? PasswordPath { get; init; }
+
+    /// <summary>Whether anybody may read the mirror, even while the store needs a login.</summary>
+    public bool IsPublic { get; init; }
 
     /// <summary>The prefix for all keys; empty if the mirror owns the whole database.</summary>
     public string Prefix { get; init; } = "";
@@ -38,6 +46,22 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
 
     /// <summary>The client certificate's private key; null if the certificate's file also holds the key.</summary>
     public string? KeyPath { get; init; }
+
+    /// <summary>Returns the password of the URL or of its file; null if there is none.</summary>
+    /// <exception cref="ArgumentException">The file cannot be read.</exception>
+    public string? LoadPassword()
+    {
+        try
+        {
+            return PasswordPath is null
+                ? Password
+                : SavedText.Decode(SavedText.ReadBytes(PasswordPath, PasswordBytesMax)).TrimEnd('\r', '\n');
+        }
+        catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
+        {
+            throw new ArgumentException($"--mirror password-file: cannot read '{PasswordPath}': {e.Message}", e);
+        }
+    }
 
     /// <summary>Reads the certificate files; null without TLS.</summary>
     /// <exception cref="ArgumentException">A file cannot be used.</exception>
@@ -112,6 +136,10 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
             "prefix" => throw new FormatException($"{Expected} (a prefix has 1 to {PrefixBytesMax} bytes)"),
             "lists" => target with { HasLists = Flag(name, value) },
             "takeover" => target with { TakesOver = Flag(name, value) },
+            "public" => target with { IsPublic = Flag(name, value) },
+            "password-file" when target.Password is [_, ..] || value.Length == 0 =>
+                throw new FormatException($"{Expected} (password-file names a file, in place of the password)"),
+            "password-file" => target with { PasswordPath = value },
             "cacert" or "cert" or "key" when !target.UsesTls =>
                 throw new FormatException($"{Expected} ({name} requires rediss://)"),
             "cacert" => target with { TrustedCaPath = value },

@@ -230,6 +230,7 @@ internal static class OptionCheck
             throw new ArgumentException($"--mirror: expected {e.Message}.", e);
         }
 
+        _ = target.LoadPassword();
         Require(
             target.LoadTls() is not null || options.AllowInsecure
                 || IsLoopback(new UriBuilder("redis", target.Host).Uri),

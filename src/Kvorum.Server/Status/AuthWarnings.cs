@@ -18,9 +18,7 @@ internal static class AuthWarnings
         [
             ("peer-port-open", options.PeerTls.TrustedCaPath is null || options.ListenPeerUrls.Any(IsClearText)),
             ("peer-ca-shared", context.AdmitsClientsAsPeers()),
-            ("mirror-open",
-                options.Mirror is { } mirror
-                && MirrorTarget.Parse(mirror) is { Password: null or "", CertificatePath: null }),
+            ("mirror-open", options.Mirror is { } mirror && MirrorTarget.Parse(mirror).IsPublic),
             ("credentials-in-clear-text",
                 options.ListenClientUrls.Concat(options.ClientPort.HttpUrls)
                     .Any(url => IsClearText(url) && !OptionCheck.IsLoopback(url))),

@@ -57,6 +57,13 @@ public sealed class RedisConnectionTests : IDisposable
         _authority.Issue("node");
         using var connection = await ConnectAsync(url);
         Assert.Equal("PONG", (await connection.AskAsync([new("PING")], Cancel))[0].Text);
+
+        Assert.False(await IsExposedAsync());
+        await connection.AskAsync([new("CONFIG", "SET", "tls-auth-clients", "optional")], Cancel);
+        Assert.True(await IsExposedAsync());
+
+        ValueTask<bool> IsExposedAsync() =>
+            new MirrorExposure(MirrorTarget.Parse(url), () => true, TimeProvider.System).IsExposedAsync(Cancel);
     }
 
     [Fact]

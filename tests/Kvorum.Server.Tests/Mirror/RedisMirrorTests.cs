@@ -3,6 +3,7 @@ using Kvorum.Server.Mirror;
 using Kvorum.Server.Tests.Peers;
 using Kvorum.Server.Tests.Rest;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Kvorum.Server.Tests.Mirror;
 
@@ -17,7 +18,7 @@ public sealed class RedisMirrorTests
         using var stop = new CancellationTokenSource();
         var mirror = new RedisMirror(
             MirrorTarget.Parse("redis://127.0.0.1:1"), kvorum, TimeSpan.FromMinutes(10), BreakAtStop,
-            "unused", NullLogger.Instance, TimeProvider.System);
+            static () => false, "unused", NullLogger.Instance, TimeProvider.System);
 
         await mirror.RunAsync(stop.Token);
 
@@ -85,6 +86,79 @@ public sealed class RedisMirrorTests
         }
     }
 
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task With_authentication_it_leaves_an_open_redis_and_returns_to_a_closed_one()
+    {
+        const string Rights = "+ping +select +info +scan +watch +multi +exec +get +mget +set +mset +del";
+        await using var redis = await RedisServer.StartAsync();
+        await redis.AskAsync($"ACL SETUSER mirror on >secret ~app:* {Rights}".Split(' '));
+        await redis.AskAsync("SET", "other", "kept");
+        using var kvorum = new MachineKvorum();
+        await PutAsync(kvorum, "card");
+        var needsLogin = false;
+        var url = $"redis://mirror:secret@127.0.0.1:{redis.Port}?prefix=app:";
+        using var mirror = new Running(redis, kvorum, url, () => Volatile.Read(ref needsLogin));
+        await redis.WaitForAsync("app:card", "1");
+
+        Volatile.Write(ref needsLogin, true);
+        await PutAsync(kvorum, "later");
+        var paused = await mirror.UntilAsync(status => status.State is MirrorState.Refused);
+
+        Assert.Contains("public=true", paused.Problem, StringComparison.Ordinal);
+        Assert.Equal("other", Assert.Single((await redis.AskAsync("KEYS", "*")).Items).Text);
+        await redis.AskAsync("ACL", "SETUSER", "default", "-@read", "+exists");
+        await mirror.UntilAsync(status => status.Revision == kvorum.Revision);
+        Assert.Equal(2, (await redis.AskAsync("EXISTS", "app:card", "app:later")).Integer);
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task With_authentication_it_deletes_no_foreign_key_and_fills_a_public_redis()
+    {
+        await using var redis = await RedisServer.StartAsync();
+        await redis.AskAsync("SET", "other", "kept");
+        using var kvorum = new MachineKvorum();
+        await PutAsync(kvorum, "card");
+        foreach (var options in (string[])["", "?takeover=true"])
+        {
+            using var mirror = new Running(redis, kvorum, redis.Url + options, () => true);
+            await mirror.UntilAsync(status => status.State is MirrorState.Refused);
+            Assert.Equal("other", Assert.Single((await redis.AskAsync("KEYS", "*")).Items).Text);
+        }
+
+        using (new Running(redis, kvorum, $"{redis.Url}?prefix=app:&public=true", () => true))
+        {
+            await redis.WaitForAsync("app:card", "1");
+        }
+
+        using var restarted = new Running(redis, kvorum, $"{redis.Url}?prefix=app:&takeover=true", () => true);
+        await redis.WaitForAsync("app:card", null);
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task Any_read_that_redis_serves_without_credentials_counts_within_ten_seconds()
+    {
+        await using var redis = await RedisServer.StartAsync();
+        var clock = new FakeTimeProvider();
+        var exposure = new MirrorExposure(MirrorTarget.Parse($"{redis.Url}?prefix=app:"), () => true, clock);
+        (string Rules, bool IsExposed)[] steps =
+        [
+            ("", false), ("+get ~other:*", false), ("+scan ~other:*", true), ("+mget ~app:*", true), ("+set ~*", false),
+            ("+get ~*", true), ("resetpass >secret +get ~*", false),
+        ];
+        foreach (var (rules, isExposed) in steps)
+        {
+            await redis.AskAsync($"ACL SETUSER default resetkeys -@all +acl {rules}".TrimEnd().Split(' '));
+            clock.Advance(MirrorLimits.ExposureInterval);
+            Assert.True(isExposed == await exposure.IsExposedAsync(TestContext.Current.CancellationToken), rules);
+        }
+    }
+
+    private static async Task PutAsync(MachineKvorum kvorum, string key) => await kvorum.ProposeAsync(
+        new Put(System.Text.Encoding.UTF8.GetBytes(key), "1"u8.ToArray()), TimeSpan.Zero, CancellationToken.None);
+
     /// <summary>A mirror that runs until it is disposed.</summary>
     private sealed class Running : IDisposable
     {
@@ -92,11 +166,12 @@ public sealed class RedisMirrorTests
         private readonly RedisMirror _mirror;
         private readonly Task _run;
 
-        public Running(RedisServer redis, MachineKvorum kvorum)
+        public Running(RedisServer redis, MachineKvorum kvorum, string? url = null, Func<bool?>? needsLogin = null)
         {
             _mirror = new RedisMirror(
-                MirrorTarget.Parse(redis.Url), kvorum, TimeSpan.FromMinutes(10), static () => CancellationToken.None,
-                redis.DataPath, NullLogger.Instance, TimeProvider.System);
+                MirrorTarget.Parse(url ?? redis.Url), kvorum, TimeSpan.FromMinutes(10),
+                static () => CancellationToken.None, needsLogin ?? (static () => false), redis.DataPath,
+                NullLogger.Instance, TimeProvider.System);
             _run = Task.Run(() => _mirror.RunAsync(_stop.Token));
         }
 
