@@ -24,6 +24,7 @@ public sealed class BusyPoolTests
             Endpoints = [new Uri($"https://127.0.0.1:{port + 2}"), new Uri(url)],
             Timeout = 2 * Wait.Usual,
             Tls = new() { RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate is not null },
+            AllowsPlaintext = true,
             User = "root",
             Password = "secret",
         });

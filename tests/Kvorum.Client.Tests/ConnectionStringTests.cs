@@ -22,6 +22,21 @@ public sealed class ConnectionStringTests
     }
 
     [Theory]
+    [InlineData("a:1")]
+    [InlineData("https://a:1,http://127.0.0.1:2")]
+    [InlineData("dns+http://a:1")]
+    public void Plaintext_beside_tls_must_be_asked_for(string endpoints)
+    {
+        var mixed = new KvorumClientOptions { Endpoints = KvorumClientOptions.ParseEndpoints(endpoints), Tls = new() };
+        var text = $"{string.Join(',', mixed.Endpoints)};Tls=true";
+
+        Assert.Contains("AllowsPlaintext", Assert.Throws<ArgumentException>(() => new KvorumClient(mixed)).Message);
+        Assert.Contains("AllowsPlaintext", Assert.Throws<ArgumentException>(() => new KvorumClient(text)).Message);
+        new KvorumClient(mixed with { AllowsPlaintext = true }).Dispose();
+        new KvorumClient($"{text};AllowsPlaintext=true").Dispose();
+    }
+
+    [Theory]
     [InlineData("a:1", true)]
     [InlineData("a:1;refusesChangedValues=false", false)]
     public void Changed_values_are_refused_unless_the_string_allows_them(string text, bool refuses) =>

@@ -9,7 +9,7 @@ internal static class ClusterAddress
     public static readonly string[] Keys =
     [
         "Endpoints", "User", "Password", "Tls", "CaCert", "Cert", "Key", "Timeout", "PingInterval",
-        "RefusesChangedValues",
+        "RefusesChangedValues", "AllowsPlaintext",
     ];
 
     /// <summary>

@@ -59,6 +59,7 @@ internal sealed class ConnectionString
             User = values.Find("User"),
             Password = values.Find("Password"),
             Tls = tls,
+            AllowsPlaintext = values.ReadSwitch("AllowsPlaintext") ?? false,
         };
         options = options with
         {
@@ -97,10 +98,7 @@ internal sealed class ConnectionString
                 "Endpoints: expected only URLs, found '=' or '@'. Append other settings as ;User=NAME;Password=TEXT.");
         }
 
-        var endpoints = KvorumClientOptions.ParseUrls(text, hasTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp);
-        return hasTls && endpoints.FirstOrDefault(url => EndpointUrl.SchemeOf(url) == Uri.UriSchemeHttp) is { } plain
-            ? throw new ArgumentException($"Endpoints: expected https:// with TLS settings, found '{plain}'.")
-            : endpoints;
+        return KvorumClientOptions.ParseUrls(text, hasTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp);
     }
 
     private SslClientAuthenticationOptions? ReadTls()

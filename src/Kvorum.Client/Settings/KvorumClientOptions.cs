@@ -35,6 +35,12 @@ public sealed record KvorumClientOptions
     public SslClientAuthenticationOptions? Tls { get; init; }
 
     /// <summary>
+    /// Allows <c>http://</c> endpoints although <see cref="Tls"/> is set, as during a move to TLS. They get the
+    /// password and all data unencrypted. Default false.
+    /// </summary>
+    public bool AllowsPlaintext { get; init; }
+
+    /// <summary>
     /// The user to log in as. The client obtains and renews tokens itself, and also works while authentication is off.
     /// </summary>
     public string? User { get; init; }
@@ -123,8 +129,8 @@ public sealed record KvorumClientOptions
     /// <remarks>
     /// The other keys are <c>Cert</c> and <c>Key</c> (PEM files, like <c>CaCert</c>), <c>Tls=true</c> to trust the
     /// system's CAs, <c>Timeout</c> and <c>PingInterval</c> (<c>500ms</c>, <c>5s</c> or <c>00:00:05</c>), and
-    /// <c>RefusesChangedValues</c>. Any TLS setting requires HTTPS. Keys ignore case, and values are quoted as in
-    /// ADO.NET.
+    /// <c>RefusesChangedValues</c>. Any TLS setting requires HTTPS, unless <c>AllowsPlaintext=true</c>. Keys ignore
+    /// case, and values are quoted as in ADO.NET.
     /// </remarks>
     /// <exception cref="ArgumentException">A key or value is wrong; the message names the key.</exception>
     public static KvorumClientOptions Parse(string connectionString)
@@ -193,6 +199,13 @@ public sealed record KvorumClientOptions
             }
         }
 
+        if (Tls is not null && !AllowsPlaintext && Endpoints.FirstOrDefault(IsPlaintext) is { } plain)
+        {
+            throw new ArgumentException(
+                $"Endpoints: expected https:// with TLS settings, found '{plain}'. Write the scheme https://, or set "
+                + $"{nameof(AllowsPlaintext)} to send the password and data to that endpoint unencrypted.");
+        }
+
         if (User is "" || (User is null) != (Password is null))
         {
             throw new ArgumentException("User, Password: expected a name and a password, or null for both.");
@@ -201,6 +214,8 @@ public sealed record KvorumClientOptions
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(Timeout, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfLessThan(PingInterval, TimeSpan.FromSeconds(1));
     }
+
+    private static bool IsPlaintext(Uri url) => EndpointUrl.SchemeOf(url) == Uri.UriSchemeHttp && url != InProcessUrl;
 
     private static Uri ParseUrl(string text, string scheme)
     {

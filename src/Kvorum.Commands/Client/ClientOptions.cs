@@ -39,8 +39,9 @@ internal sealed class ClientOptions(bool logsIn = true)
         HelpName = "TIME",
     };
 
-    private readonly TlsOptions _tls = new();
     private readonly LoginOptions? _login = logsIn ? new() : null;
+
+    public TlsOptions Tls { get; } = new();
 
     private static string Variable => UserInputText.Clean(Environment.GetEnvironmentVariable(EndpointsVariable) ?? "");
 
@@ -48,7 +49,7 @@ internal sealed class ClientOptions(bool logsIn = true)
     {
         command.Add(_endpoints);
         command.Add(_timeout);
-        _tls.AddTo(command);
+        Tls.AddTo(command);
         _login?.AddTo(command);
     }
 
@@ -59,13 +60,15 @@ internal sealed class ClientOptions(bool logsIn = true)
         {
             ({ } flag, _) => (flag, "from the command line"),
             (null, { Length: > 0 } variable) => (variable, $"from environment {EndpointsVariable}"),
-            _ => (Nearby(parsed)?.Endpoints ?? usual, "default"),
+            _ => (Nearby(parsed)?.Endpoints ?? Usual(parsed, usual), "default"),
         };
+
+        // The cluster of 'kvorum up' has its own scheme, whatever certificates the environment names for others.
+        var hasCertificates = Tls.IsGiven(parsed) && Nearby(parsed) is null;
         try
         {
             return OptionText.Read(
-                "--endpoints", text, list => SettingText.Endpoints(UserInputText.Clean(list), _tls.IsGiven(parsed)),
-                source);
+                "--endpoints", text, list => Tls.Endpoints(parsed, UserInputText.Clean(list), hasCertificates), source);
         }
         catch (UsageException e) when (e.InnerException is UrlPathException)
         {
@@ -104,11 +107,16 @@ internal sealed class ClientOptions(bool logsIn = true)
         Endpoints = endpoints,
         Timeout = timeout,
         ConnectTimeout = timeout,
-        Tls = _tls.Read(parsed, Nearby(parsed)?.CaPath),
+        Tls = Tls.Read(parsed, Nearby(parsed)?.CaPath),
+        AllowsPlaintext = true, // Tls is never null here. The given endpoints were checked when they were parsed.
         CertificateSetting = "--cert and --key",
         User = _login?.Read(parsed)?.UserName,
         Password = _login?.Read(parsed)?.Password,
     };
+
+    private string Usual(ParseResult parsed, string endpoints) => Tls.IsGiven(parsed) && !Tls.AllowsPlaintext(parsed)
+        ? endpoints.Replace("http://", "https://", StringComparison.Ordinal)
+        : endpoints;
 
     private bool UsesDefaultEndpoints(ParseResult parsed) =>
         parsed.GetValue(_endpoints) is null && Variable.Length == 0;

@@ -59,7 +59,7 @@ internal static class MigrateCommand
         to.AddTo(command);
         command.SetAction((parsed, _) => Interruption.RunAsync(async stop =>
         {
-            var sourceOptions = from.Read(parsed, to.Timeout(parsed));
+            var sourceOptions = from.Read(parsed, to.Timeout(parsed), to.Tls);
             var options = to.Read(parsed, to.Endpoints(parsed), to.Timeout(parsed));
 
             // If no user is given for the target, use the source's credentials. The target imports the source's users

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Commands.Serve;
 using Kvorum.Server;
 
 namespace Kvorum.Commands.Migrate;
@@ -24,7 +23,7 @@ internal sealed class SourceOptions
     public void AddTo(Command command) =>
         Array.ForEach([_urls, _trustedCa, _certificate, _key, _user, _passwordFile], command.Add);
 
-    public KvorumClientOptions Read(ParseResult parsed, TimeSpan timeout)
+    public KvorumClientOptions Read(ParseResult parsed, TimeSpan timeout, TlsOptions tls)
     {
         var files = new TlsFiles
         {
@@ -34,7 +33,7 @@ internal sealed class SourceOptions
         };
         var endpoints = OptionText.Read(
             _urls.Name, UserInputText.Clean(parsed.GetValue(_urls) ?? ""),
-            text => SettingText.Endpoints(text, (files.TrustedCaPath ?? files.CertificatePath) is not null));
+            text => tls.Endpoints(parsed, text, (files.TrustedCaPath ?? files.CertificatePath) is not null));
         try
         {
             var login = LoginOptions.Resolve(
@@ -45,6 +44,7 @@ internal sealed class SourceOptions
                 Endpoints = endpoints,
                 Timeout = timeout,
                 Tls = TlsClient.Open(files),
+                AllowsPlaintext = true, // Tls is never null here, and the endpoints were checked above.
                 CertificateSetting = "--from-cert and --from-key",
                 User = login?.UserName,
                 Password = login?.Password,

@@ -12,6 +12,7 @@ internal static class ServeSettingsReader
     private static readonly string[] OtherVariables =
     [
         "KVORUM_ENDPOINTS", "KVORUM_CONFIG_FILE", "KVORUM_CACERT", "KVORUM_CERT", "KVORUM_KEY",
+        "KVORUM_ALLOW_PLAINTEXT",
         "KVORUM_LOCK_KEY", "KVORUM_LOCK_TOKEN", "KVORUM_USER", "KVORUM_PASSWORD", "KVORUM_PASSWORD_FILE",
         "KVORUM_NEW_PASSWORD", EtcdEnvironment.ImageDirectory, ServeSettings.StableLeadershipVariable,
     ];

@@ -157,7 +157,7 @@ internal sealed class BenchOptions
 
         try
         {
-            return SettingText.Endpoints(text, _tls.IsGiven(parsed));
+            return _tls.Endpoints(parsed, text, _tls.IsGiven(parsed));
         }
         catch (FormatException e)
         {

@@ -54,6 +54,29 @@ public sealed class ConnectionTests
         }
     }
 
+    [Theory]
+    [InlineData("--endpoints=http://a:1", "http://a:1/")]
+    [InlineData("--endpoints=https://a:1,http://b:2 --cacert=ca", null)]
+    [InlineData("--endpoints=http://127.0.0.1:1 --cert=own", null)]
+    [InlineData("--endpoints=a:1,http://b:2 --cacert=ca --allow-plaintext", "https://a:1/ http://b:2/")]
+    [InlineData("--cacert=ca", "https://127.0.0.1:2379/")]
+    public void Plaintext_beside_certificates_must_be_asked_for(string flags, string? expected)
+    {
+        var (command, options) = (new Command("get"), new ClientOptions());
+        options.AddTo(command);
+        var parsed = command.Parse(flags.Split(' '));
+
+        if (expected is null)
+        {
+            var error = Assert.Throws<Kvorum.Commands.UsageException>(() => options.Endpoints(parsed));
+            Assert.Contains("--allow-plaintext", error.Message, StringComparison.Ordinal);
+        }
+        else
+        {
+            Assert.Equal(expected, string.Join(' ', options.Endpoints(parsed)));
+        }
+    }
+
     private static KvorumClientOptions OptionsOf(TcpListener node, params string[] flags)
     {
         var (command, options) = (new Command("get"), new ClientOptions());

@@ -86,7 +86,7 @@ internal sealed class Credentials : IDisposable
     public KvorumClient Connect(string user, IEnumerable<string> urls) => new(new KvorumClientOptions
     {
         Endpoints = [.. urls.Select(url => new Uri(url))],
-        Tls = TlsOf(CertificateOf(user)),
+        Tls = _setup.Tls == TlsKind.None ? null : TlsOf(CertificateOf(user)),
         User = _setup.HasPasswords ? user : null,
         Password = PasswordOf(user),
         Timeout = Wait.Usual,
