@@ -9,7 +9,8 @@ set -euo pipefail
 nodes_max=9
 first_port=${KVORUM_FIRST_PORT:-8080}
 subnet=${KVORUM_SUBNET:-10.203.0}
-directory=${KVORUM_LAB_DIR:-/var/tmp/kvorum-netns}
+# Without a slash at its end, which would hide a symbolic link.
+directory=$(realpath --no-symlinks --canonicalize-missing "${KVORUM_LAB_DIR:-/var/lib/kvorum-netns}")
 switch=kvorum-switch
 cable=kvorum0
 
@@ -24,6 +25,13 @@ require_tools() {
   for tool in "$@"; do
     command -v "$tool" > /dev/null || fail "'$tool' is missing; it comes with the package $(package_of "$tool")."
   done
+  if [[ -e $directory || -L $directory ]]; then require_own_directory; fi
+}
+
+# Root runs the program that a file in it names, and writes logs there.
+require_own_directory() {
+  [[ $(find "$directory" -maxdepth 0 -type d -uid 0 ! -perm /022 2> /dev/null) ]] ||
+    fail "expected '$directory' to be a directory that only root can write to. Remove it, or set KVORUM_LAB_DIR."
 }
 
 package_of() {
@@ -44,6 +52,7 @@ nodes() {
 
 require_lab() {
   [[ -e /run/netns/$switch ]] || fail "no lab runs here; start it with $(dirname "$0")/up.sh"
+  require_own_directory
 }
 
 require_node() {

@@ -61,7 +61,8 @@ program=$(find_program "$@")
 # What is half there after a failure would be in the way of the next try.
 trap '(($? == 0)) || "$(dirname "${BASH_SOURCE[0]}")/down.sh" > /dev/null' EXIT
 
-mkdir -p "$directory"
+(umask 077 && mkdir -p "$directory")
+require_own_directory
 echo "$program" > "$directory/program"
 ip netns add "$switch"
 ip -n "$switch" link add switch type bridge

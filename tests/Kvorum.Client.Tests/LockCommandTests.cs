@@ -50,14 +50,13 @@ public sealed class LockCommandTests(ClusterFixture nodes)
     [InlineData("job", "$D/path:", "path")]
     [InlineData("job", ":$D/path", "current")]
     [InlineData("job", ".:$D/path", "current")]
-    [InlineData("job", "$D/text", "current")]
+    [InlineData("job", "$D/text", null)]
     [InlineData("./job", "$D/path", "current")]
     [InlineData("data", "$D/path", "path")]
     [InlineData("kvorum", "$D/path", "path")]
     [InlineData("./kvorum", "$D/path", "current")]
     [InlineData("sh", "$D/path", "sh")]
-    public async Task A_command_is_found_as_a_shell_finds_it_or_else_in_the_current_directory(
-        string command, string path, string expected)
+    public async Task A_command_is_found_as_a_shell_finds_it(string command, string path, string? expected)
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Needs a POSIX shell.");
         using var folder = new TemporaryDirectory();
@@ -72,8 +71,8 @@ public sealed class LockCommandTests(ClusterFixture nodes)
             "/bin/sh", ["-c", script, KvorumProcess.Binary, nodes.Cluster.Nodes[0].ClientUrl],
             new Dictionary<string, string> { ["D"] = folder.Path });
 
-        Assert.True(await run.WaitForExitAsync(Wait.Usual) == 0, run.Errors);
-        Assert.Equal(expected, run.Output);
+        Assert.True(await run.WaitForExitAsync(Wait.Usual) == (expected is null ? 1 : 0), run.Errors);
+        Assert.Equal(expected ?? "", run.Output);
     }
 
     [Theory]

@@ -18,7 +18,7 @@ public sealed class SurroundingsTests : IDisposable
     [Fact]
     public async Task Log_rotation_by_pipe_or_signal_ends_neither_a_node_nor_a_lock()
     {
-        using var node = Shell($"mkfifo log; cat log & {Serve(_port)} --log-outputs log");
+        using var node = Shell($"mkfifo log; cat log & {Serve(_port)} --log-outputs log,file");
         await PutAsync("127.0.0.1", _port);
         using var locked = Shell(
             $"exec \"$0\" lock job --timeout 60s --endpoints 127.0.0.1:{_port} -- sh -c 'kill -s USR1 $PPID; exit 7'");
@@ -31,6 +31,8 @@ public sealed class SurroundingsTests : IDisposable
 
         Assert.Equal(0, await node.WaitForExitAsync(Wait.Usual));
         Assert.Contains("Stopping: SIGTERM", node.Output, StringComparison.Ordinal);
+        using var isPrivate = Shell("test $(stat -c %a file) = 600");
+        Assert.Equal(0, await isPrivate.WaitForExitAsync(Wait.Usual));
     }
 
     [Theory]

@@ -19,6 +19,24 @@ public sealed class NamespaceTests
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    public async Task No_script_uses_a_folder_that_others_can_change()
+    {
+        Tool.Require("nft", "Debian package nftables");
+        using var folder = new TemporaryDirectory();
+        using var sandbox = Sandbox.Start(Settings(folder));
+        await sandbox.RunAsync("cd $KVORUM_LAB_DIR; mkdir -m 1777 shared; mkdir -m 700 own; ln -s own link");
+
+        foreach (var (name, script) in new[] { ("shared", "up"), ("link/", "up"), ("shared", "down") })
+        {
+            var (code, output) = await sandbox.RunAsync($"KVORUM_LAB_DIR={folder.At(name)} deploy/netns/{script}.sh");
+            Assert.True(code == 1 && output.Contains("only root can write to", StringComparison.Ordinal), output);
+        }
+
+        Assert.Equal((0, ""), await sandbox.RunAsync("ip netns; find $KVORUM_LAB_DIR -type f"));
+    }
+
+    [Fact]
     [Trait("Campaign", "long")]
     public async Task The_scripts_say_what_is_wrong_and_change_nothing()
     {

@@ -23,6 +23,7 @@ rm -r /var/lib/kvorum
 
 # Certificates and secrets, a volume of its own, and an archive that a group shares.
 eval "$(first_block sh)" &> /dev/null
+[[ -z $(find ./*.key root-password -perm /077) ]]
 install -m 640 -g kvorum {,peer-}n1.{crt,key} {,peer-}ca.crt root-password archive.key /etc/kvorum
 groupadd --system kvorum-archive
 usermod --append --groups kvorum-archive kvorum

@@ -73,6 +73,7 @@ internal static class SnapshotCommand
             throw new UsageException("FILE: expected stdout to be a file or a pipe for '-', found a terminal.");
         }
 
+        ProtectStandardOutput();
         await SaveAsync(source, Console.OpenStandardOutput(), stop).ConfigureAwait(false);
         if (StandardStreams.IsOutputClosed)
         {
@@ -92,6 +93,29 @@ internal static class SnapshotCommand
         catch (IOException e)
         {
             throw BackupOutput.Failed(e.Message);
+        }
+    }
+
+    /// <summary>A file that the shell has opened gets the mode of a saved one. Devices and pipes keep theirs.</summary>
+    private static void ProtectStandardOutput()
+    {
+        const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        if (OperatingSystem.IsWindows())
+        {
+            return;
+        }
+
+        try
+        {
+            using var output = new SafeFileHandle(1, ownsHandle: false);
+            if (output.Type is FileHandleType.RegularFile && (File.GetUnixFileMode(output) & ~Owner) != 0)
+            {
+                File.SetUnixFileMode(output, Owner);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            Console.Error.WriteLine($"Warning: other users may be able to read the snapshot: {e.Message}");
         }
     }
 

@@ -5,7 +5,6 @@ using Amazon;
 using Amazon.Runtime;
 using Amazon.Runtime.CredentialManagement;
 using Amazon.Runtime.CredentialManagement.Internal;
-using Amazon.Runtime.Credentials;
 using Amazon.S3;
 using Amazon.SecurityToken;
 using Amazon.SSO;
@@ -23,6 +22,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
     private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
 
     private readonly Lock _lock = new();
+    private readonly AWSCredentials _credentials = given ?? new DefaultCredentials();
     private AmazonS3Client? _client;
 
     /// <summary>
@@ -32,7 +32,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
     /// <exception cref="IOException">There are no usable credentials, or no region.</exception>
     public async Task<AmazonS3Client> ClientAsync()
     {
-        if (given is null && Volatile.Read(ref _client) is null)
+        if (_credentials is DefaultCredentials && Volatile.Read(ref _client) is null)
         {
             UseBundleOfProfile();
         }
@@ -40,9 +40,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         await RequireCredentialsAsync().ConfigureAwait(false);
         lock (_lock)
         {
-            // Without explicit credentials, the client uses the SDK's default credential chain, which also picks up
-            // changes to the credentials file.
-            return _client ??= given is null ? new AmazonS3Client(Configure()) : new AmazonS3Client(given, Configure());
+            return _client ??= new AmazonS3Client(_credentials, Configure());
         }
     }
 
@@ -163,9 +161,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
 
         try
         {
-            var credentials =
-                given ?? await DefaultAWSCredentialsIdentityResolver.GetCredentialsAsync().ConfigureAwait(false);
-            await credentials.GetCredentialsAsync().ConfigureAwait(false);
+            await _credentials.GetCredentialsAsync().ConfigureAwait(false);
         }
         catch (Exception e)
         {

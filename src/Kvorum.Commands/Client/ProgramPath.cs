@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.InteropServices;
 
 namespace Kvorum.Commands.Client;
@@ -8,11 +9,19 @@ internal static partial class ProgramPath
     /// <summary>X_OK of access(2).</summary>
     private const int MayExecute = 1;
 
+    /// <summary>ENOENT.</summary>
+    private const int NotFound = 2;
+
+    /// <summary>The full path of the system's shell. For a bare name, .NET would try the current directory.</summary>
+    public static string Shell =>
+        OperatingSystem.IsWindows() ? Path.Combine(Environment.SystemDirectory, "cmd.exe") : "/bin/sh";
+
     /// <summary>
     /// Returns the file name to start a program with. .NET looks in this program's directory first, then in the current
     /// one, and only then on <c>PATH</c>. Where that could find another file than a shell does, this returns the full
     /// path of the shell's choice, if any. Otherwise it keeps the name, which becomes the program's <c>argv[0]</c>.
     /// </summary>
+    /// <exception cref="Win32Exception">Only the current directory has a file of that bare name.</exception>
     public static string ToStart(string name)
     {
         if (OperatingSystem.IsWindows())
@@ -23,7 +32,9 @@ internal static partial class ProgramPath
         var isBeside = File.Exists(Path.Combine(Path.GetDirectoryName(Environment.ProcessPath) ?? "", name));
         return name.Contains('/', StringComparison.Ordinal)
             ? (isBeside && IsProgram(name) ? Rooted(name) : name)
-            : (isBeside || File.Exists(name) ? Find(name) : null) ?? name;
+            : isBeside ? Find(name) ?? name
+            : File.Exists(name) ? Find(name) ?? throw new Win32Exception(NotFound)
+            : name;
     }
 
     /// <summary>

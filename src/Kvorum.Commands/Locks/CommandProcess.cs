@@ -14,11 +14,11 @@ internal class CommandProcess(Process child) : IDisposable
     /// <exception cref="CommandFailedException">The command could not be started.</exception>
     public static CommandProcess Start(IReadOnlyList<string> command, HeldLock held)
     {
-        var start = new ProcessStartInfo(ProgramPath.ToStart(command[0]), command.Skip(1));
-        start.Environment["KVORUM_LOCK_KEY"] = held.Key.ToString();
-        start.Environment["KVORUM_LOCK_TOKEN"] = held.Token.ToString(CultureInfo.InvariantCulture);
         try
         {
+            var start = new ProcessStartInfo(ProgramPath.ToStart(command[0]), command.Skip(1));
+            start.Environment["KVORUM_LOCK_KEY"] = held.Key.ToString();
+            start.Environment["KVORUM_LOCK_TOKEN"] = held.Token.ToString(CultureInfo.InvariantCulture);
             return OperatingSystem.IsLinux() ? GuardedProcess.Start(command[0], start) : new CommandProcess(Run(start));
         }
         catch (Win32Exception e)

@@ -1,4 +1,5 @@
 using Kvorum.Server;
+using Kvorum.Storage;
 
 namespace Kvorum.Commands.Serve;
 
@@ -57,6 +58,7 @@ internal static class LogOutputs
         file.Write(bytes);
     }
 
+    /// <summary>A new file is private, because lines can name keys and users. An existing one keeps its mode.</summary>
     private static FileStream OpenFile(string path) =>
-        new(path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+        OwnerOnly.Open(path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Kvorum.Commands;
+using Kvorum.Commands.Client;
 
 namespace Kvorum.Harness.Report;
 
@@ -82,8 +83,8 @@ internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) 
     {
         // Use a shell, so that a command line such as "podman exec lab ./partition.sh" works too.
         var start = OperatingSystem.IsWindows()
-            ? new ProcessStartInfo("cmd.exe", $"/d /s /c \"{script} \"{string.Join("\" \"", arguments)}\"\"")
-            : new ProcessStartInfo("/bin/sh", ["-c", $"{script} \"$@\"", "sh", .. arguments]);
+            ? new ProcessStartInfo(ProgramPath.Shell, $"/d /s /c \"{script} \"{string.Join("\" \"", arguments)}\"\"")
+            : new ProcessStartInfo(ProgramPath.Shell, ["-c", $"{script} \"$@\"", "sh", .. arguments]);
         start.RedirectStandardOutput = true;
         start.RedirectStandardError = true;
         using var process = Process.Start(start) ?? throw new InvalidOperationException("The shell did not start.");

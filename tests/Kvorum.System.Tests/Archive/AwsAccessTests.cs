@@ -18,6 +18,9 @@ public sealed class AwsAccessTests : IAsyncDisposable
     private const string Keys = "aws_access_key_id = base\naws_secret_access_key = base-secret\n";
     private const string Web = $"AWS_ROLE_ARN={Role} AWS_WEB_IDENTITY_TOKEN_FILE=";
     private const string Chain = $"[profile base]\n{Keys}[default]\nrole_arn = {Role}\nsource_profile = base\n";
+    private const string ProcessChain =
+        $"[profile base]\ncredential_process = /bin/cat ~/keys\n[default]\nrole_arn = {Role}\nsource_profile = base\n";
+
     private const string SignOn = "[default]\nsso_session = s\nsso_account_id = 1\nsso_role_name = r\n"
         + "[sso-session s]\nsso_region = eu-west-1\nsso_start_url = http://127.0.0.1/start\n";
 
@@ -40,6 +43,7 @@ public sealed class AwsAccessTests : IAsyncDisposable
     [InlineData($"{Web}~/token", "[default]\ncredential_process = /bin/cat ~/keys", "web us-east-1")]
     [InlineData($"{Web}token", $"[default]\n{Keys}", "web us-east-1")]
     [InlineData("", $"[default]\nrole_arn = {Role}\nweb_identity_token_file = ~/token", "web us-east-1")]
+    [InlineData("", ProcessChain, "assumed-by-process us-east-1")]
     [InlineData("", Chain, "assumed-by-base us-east-1")]
     [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI=MOCK/container", "", "container us-east-1")]
     [InlineData("", SignOn, "sign-on us-east-1")]
@@ -148,6 +152,7 @@ public sealed class AwsAccessTests : IAsyncDisposable
         await File.WriteAllTextAsync(_home.At(".aws/config"), config.Replace("~", _home.Path));
         await File.WriteAllTextAsync(_home.At("token"), "a-token");
         await File.WriteAllTextAsync(_home.At("keys"), KeysInJson("process"));
+        File.CreateSymbolicLink(_home.At("sh"), "/bin/false"); // In the current directory, so it must not run.
 
         // AWS_ENDPOINT_URL applies to every service.
         var all = $"HOME=~ AWS_EC2_METADATA_DISABLED=true no_proxy=127.0.0.1 AWS_ENDPOINT_URL=MOCK {variables}"

@@ -110,6 +110,9 @@ public sealed class TypedCommandTests(CommandFixture kvorum) : IDisposable
     {
         await ShellAsync(
             "mkfifo pipe; kvorum snapshot save pipe & kvorum import - < pipe && wait $! && test -p pipe", 0);
+        await ShellAsync("umask 022; kvorum snapshot save - > saved && test $(stat -c %a saved) = 600", 0);
+        await ShellAsync(
+            "chmod 644 pipe; cat pipe > /dev/null & kvorum snapshot save - > pipe && test $(stat -c %a pipe) = 644", 0);
         Assert.Contains("Nothing was saved: No space", await ShellAsync("kvorum snapshot save - > /dev/full", 1));
         var closed = "exec 3<> pipe 4> pipe 3<&-; kvorum snapshot save - >&4";
         Assert.Contains("closed the pipe", await ShellAsync(closed, 1));
