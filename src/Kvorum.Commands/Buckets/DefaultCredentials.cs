@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Amazon.Runtime;
 using Amazon.Runtime.Credentials;
-using Kvorum.Commands.Client;
 
 namespace Kvorum.Commands.Buckets;
 
@@ -32,7 +31,7 @@ internal sealed class DefaultCredentials : AWSCredentials
 
         if (source is ProcessAWSCredentials process)
         {
-            StartInfoOf(process).FileName = ProgramPath.Shell;
+            StartInfoOf(process).FileName = SystemShell.FullPath;
         }
 
         return found;

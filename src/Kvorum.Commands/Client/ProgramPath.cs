@@ -12,10 +12,6 @@ internal static partial class ProgramPath
     /// <summary>ENOENT.</summary>
     private const int NotFound = 2;
 
-    /// <summary>The full path of the system's shell. For a bare name, .NET would try the current directory.</summary>
-    public static string Shell =>
-        OperatingSystem.IsWindows() ? Path.Combine(Environment.SystemDirectory, "cmd.exe") : "/bin/sh";
-
     /// <summary>
     /// Returns the file name to start a program with. .NET looks in this program's directory first, then in the current
     /// one, and only then on <c>PATH</c>. Where that could find another file than a shell does, this returns the full

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using Kvorum.Commands;
-using Kvorum.Commands.Client;
+using Kvorum.Commands.Buckets;
 
 namespace Kvorum.Harness.Report;
 
@@ -83,8 +83,9 @@ internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) 
     {
         // Use a shell, so that a command line such as "podman exec lab ./partition.sh" works too.
         var start = OperatingSystem.IsWindows()
-            ? new ProcessStartInfo(ProgramPath.Shell, $"/d /s /c \"{script} \"{string.Join("\" \"", arguments)}\"\"")
-            : new ProcessStartInfo(ProgramPath.Shell, ["-c", $"{script} \"$@\"", "sh", .. arguments]);
+            ? new ProcessStartInfo(
+                SystemShell.FullPath, $"/d /s /c \"{script} \"{string.Join("\" \"", arguments)}\"\"")
+            : new ProcessStartInfo(SystemShell.FullPath, ["-c", $"{script} \"$@\"", "sh", .. arguments]);
         start.RedirectStandardOutput = true;
         start.RedirectStandardError = true;
         using var process = Process.Start(start) ?? throw new InvalidOperationException("The shell did not start.");

@@ -110,7 +110,7 @@ internal sealed partial class MirrorSession
         var cursor = "0";
         do
         {
-            (cursor, var names) = await ScanAsync(cursor, cancel).ConfigureAwait(false);
+            (cursor, var names) = await _connection.ScanAsync(_keys, cursor, cancel).ConfigureAwait(false);
             using var view = _kvorum.OpenView();
             foreach (var name in names)
             {

@@ -266,7 +266,7 @@ internal sealed partial class MirrorSession
     private async Task<(string Cursor, int? Removed)> RemoveForeignAsync(
         string cursor, long revision, CancellationToken cancel)
     {
-        (var next, var names) = await ScanAsync(cursor, cancel).ConfigureAwait(false);
+        (var next, var names) = await _connection.ScanAsync(_keys, cursor, cancel).ConfigureAwait(false);
         var foreign = new List<byte[]>();
         using (var view = _kvorum.OpenView())
         {
@@ -296,13 +296,5 @@ internal sealed partial class MirrorSession
         }
 
         return (next, foreign.Count);
-    }
-
-    private async Task<(string Cursor, byte[][] Names)> ScanAsync(string cursor, CancellationToken cancel)
-    {
-        var scan = new RedisRequest("SCAN", cursor, "MATCH", _keys.Pattern, "COUNT", MirrorLimits.ScanKeys);
-        var responses = await _connection.AskAsync([scan], cancel).ConfigureAwait(false);
-        MirrorException.ThrowIfRejected(responses);
-        return (responses[0].Items[0].Text, [.. responses[0].Items[1].Items.Select(name => name.Bytes.ToArray())]);
     }
 }

@@ -31,7 +31,7 @@ internal sealed partial class MirrorSession
     private readonly byte[] _token;
     private readonly MirrorClaim _claim;
     private readonly RedisConnection _connection;
-    private readonly MirrorExposure _exposure;
+    private readonly MirrorGuard _guard;
     private readonly List<RedisRequest> _requests = [];
     private readonly SemaphoreSlim _eventsReady = new(0);
     private readonly LeasedKeys _leased;
@@ -82,7 +82,7 @@ internal sealed partial class MirrorSession
         _logger = logger;
         _time = time;
         _connection = connection;
-        _exposure = exposure;
+        _guard = new MirrorGuard(exposure, _keys, connection, publisher);
         _leased = leased;
     }
 
@@ -95,7 +95,8 @@ internal sealed partial class MirrorSession
     {
         var found = await ReadMetadataAsync(cancel).ConfigureAwait(false);
         await RequireOwnAsync(found, cancel).ConfigureAwait(false);
-        await RequirePrivateAsync(!_target.TakesOver || found.Cluster == ClusterId, cancel).ConfigureAwait(false);
+        var holdsMirror = !_target.TakesOver || found.Cluster == ClusterId;
+        await _guard.RequirePrivateAsync(holdsMirror, cancel).ConfigureAwait(false);
         await LookForEvictionAsync(cancel).ConfigureAwait(false);
         _fence = found.Session;
         if (mustFill || !await CanContinueAsync(found, cancel).ConfigureAwait(false)
@@ -330,7 +331,7 @@ internal sealed partial class MirrorSession
     {
         if (withMetadata)
         {
-            await RequirePrivateAsync(holdsMirror: true, cancel).ConfigureAwait(false);
+            await _guard.RequirePrivateAsync(holdsMirror: true, cancel).ConfigureAwait(false);
             AddMetadata();
         }
 
@@ -386,7 +387,7 @@ internal sealed partial class MirrorSession
         var cursor = "0";
         do
         {
-            (cursor, var names) = await ScanAsync(cursor, cancel).ConfigureAwait(false);
+            (cursor, var names) = await _connection.ScanAsync(_keys, cursor, cancel).ConfigureAwait(false);
             using var view = _kvorum.OpenView();
             if (names.Any(name => _keys.IsOwn(name) || view.TryGet(_keys.KeyOf(name), view.Revision, out _)))
             {

@@ -107,6 +107,16 @@ internal sealed class RedisConnection : IDisposable
         }
     }
 
+    /// <summary>Returns one page of the mirror's key names, and the next cursor. The first and last is "0".</summary>
+    public async Task<(string Cursor, byte[][] Names)> ScanAsync(
+        MirrorKeys keys, string cursor, CancellationToken cancel)
+    {
+        var scan = new RedisRequest("SCAN", cursor, "MATCH", keys.Pattern, "COUNT", MirrorLimits.ScanKeys);
+        var responses = await AskAsync([scan], cancel).ConfigureAwait(false);
+        MirrorException.ThrowIfRejected(responses);
+        return (responses[0].Items[0].Text, [.. responses[0].Items[1].Items.Select(name => name.Bytes.ToArray())]);
+    }
+
     public void Dispose()
     {
         _stream.Dispose();

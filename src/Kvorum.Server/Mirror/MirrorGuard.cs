@@ -1,13 +1,14 @@
 namespace Kvorum.Server.Mirror;
 
 /// <summary>Takes the mirror out of a Redis that would show protected keys to anybody.</summary>
-internal sealed partial class MirrorSession
+internal sealed class MirrorGuard(
+    MirrorExposure exposure, MirrorKeys keys, RedisConnection connection, MirrorStatusPublisher publisher)
 {
     /// <param name="holdsMirror">Whether the keys in Redis are known to be this mirror's.</param>
     /// <exception cref="MirrorException">Redis serves clients without credentials.</exception>
-    private async Task RequirePrivateAsync(bool holdsMirror, CancellationToken cancel)
+    public async Task RequirePrivateAsync(bool holdsMirror, CancellationToken cancel)
     {
-        if (!await _exposure.IsExposedAsync(cancel).ConfigureAwait(false))
+        if (!await exposure.IsExposedAsync(cancel).ConfigureAwait(false))
         {
             return;
         }
@@ -29,25 +30,25 @@ internal sealed partial class MirrorSession
     /// </summary>
     private async Task EraseAsync(CancellationToken cancel)
     {
-        _publisher.Update(status => status with { Revision = 0, AppliedIndex = 0, StateHash = 0 });
-        await DeleteAsync([_keys.Revision, _keys.UnleasedRevision, _keys.AppliedIndex, _keys.StateHash], cancel)
+        publisher.Update(status => status with { Revision = 0, AppliedIndex = 0, StateHash = 0 });
+        await DeleteAsync([keys.Revision, keys.UnleasedRevision, keys.AppliedIndex, keys.StateHash], cancel)
             .ConfigureAwait(false);
         var cursor = "0";
         do
         {
-            (cursor, var names) = await ScanAsync(cursor, cancel).ConfigureAwait(false);
-            await DeleteAsync([.. names.Where(name => !_keys.IsOwn(name))], cancel).ConfigureAwait(false);
+            (cursor, var names) = await connection.ScanAsync(keys, cursor, cancel).ConfigureAwait(false);
+            await DeleteAsync([.. names.Where(name => !keys.IsOwn(name))], cancel).ConfigureAwait(false);
         }
         while (cursor is not "0");
 
-        await DeleteAsync([_keys.Session, _keys.Alive, _keys.Node, _keys.Cluster], cancel).ConfigureAwait(false);
+        await DeleteAsync([keys.Session, keys.Alive, keys.Node, keys.Cluster], cancel).ConfigureAwait(false);
     }
 
     private async Task DeleteAsync(object[] names, CancellationToken cancel)
     {
         if (names.Length > 0)
         {
-            var responses = await _connection.AskAsync([new("DEL", names)], cancel).ConfigureAwait(false);
+            var responses = await connection.AskAsync([new("DEL", names)], cancel).ConfigureAwait(false);
             MirrorException.ThrowIfRejected(responses);
         }
     }
