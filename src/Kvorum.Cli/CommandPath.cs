@@ -10,7 +10,7 @@ namespace Kvorum.Cli;
 /// <summary>Finds the words that name the command, among the options that may precede them.</summary>
 internal static class CommandPath
 {
-    private static readonly string[] Shared = SharedOptions();
+    private static readonly Option[] Shared = SharedOptions();
 
     public static Command? Child(this Command parent, string word) =>
         parent.Subcommands.FirstOrDefault(child => child.Name == word || child.Aliases.Contains(word));
@@ -22,7 +22,8 @@ internal static class CommandPath
     public static bool FollowsFlags(Command root, string[] args) => args is [['-', ..], ..]
         && args.Zip(args.Skip(1)).Any(pair => root.Child(pair.Second) is not null
             && (!pair.First.StartsWith('-') || pair.First.Contains('=', StringComparison.Ordinal)
-                || EtcdFlagTable.IsSwitch(pair.First.TrimStart('-'))));
+                || EtcdFlagTable.IsSwitch(pair.First.TrimStart('-'))
+                || Shared.Any(option => option is Option<bool> && option.Name == pair.First)));
 
     /// <summary>Turns '--endpoints X member list' into 'member list --endpoints X'.</summary>
     /// <exception cref="UsageException">The command is missing or unknown, or another option precedes it.</exception>
@@ -46,10 +47,10 @@ internal static class CommandPath
             {
                 help.Add(word);
             }
-            else if (Shared.Contains(name) || command.Options.Any(option => option.Name == name))
+            else if (Shared.Concat(command.Options).FirstOrDefault(one => one.Name == name) is { } option)
             {
                 options.Add(word);
-                if (name == word && at + 1 < args.Length)
+                if (name == word && option is not Option<bool> && at + 1 < args.Length)
                 {
                     options.Add(args[++at]);
                 }
@@ -83,13 +84,13 @@ internal static class CommandPath
         return own.Contains(name) || name == "--"
             ? $"Expected a command before {UserInputText.Quote(name)}: only connection options and --output may "
                 + "precede it."
-            : new OptionTypos(root, [.. Shared, .. own, "--help"]).Explain(name);
+            : new OptionTypos(root, [.. Shared.Select(one => one.Name), .. own, "--help"]).Explain(name);
     }
 
-    private static string[] SharedOptions()
+    private static Option[] SharedOptions()
     {
         var client = new Command("client") { OutputFormat.Option() };
         new ClientOptions().AddTo(client);
-        return [.. client.Options.Select(option => option.Name)];
+        return [.. client.Options];
     }
 }

@@ -126,15 +126,17 @@ public sealed class UnknownOptionTests
         Under(_root).Where(command => command.Options.Any(option => option.Name == "--endpoints")), command =>
         {
             var path = Help.PathOf(command).Split(' ')[1..];
+            string[] options = ["--endpoints", "a:1", "--cacert=ca.crt", "--allow-plaintext"];
             for (var at = 0; at < path.Length; at++)
             {
-                string[] line = [.. path[..at], "--endpoints", "a:1", "--cacert=ca.crt", .. path[at..]];
-                Assert.Equal([.. path, "--endpoints", "a:1", "--cacert=ca.crt"], CommandPath.MoveToFront(_root, line));
+                string[] line = [.. path[..at], .. options, .. path[at..]];
+                Assert.Equal([.. path, .. options], CommandPath.MoveToFront(_root, line));
             }
         });
 
     [Theory]
     [InlineData("--debug status", true)]
+    [InlineData("--allow-plaintext status", true)]
     [InlineData("--data-dir d up", true)]
     [InlineData("--name=n1 serve", true)]
     [InlineData("--name status --data-dir backup", false)]

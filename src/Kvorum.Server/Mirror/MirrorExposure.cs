@@ -39,11 +39,13 @@ internal sealed class MirrorExposure(MirrorTarget target, Func<bool?> needsLogin
     private async Task<bool> ServesStrangersAsync(CancellationToken cancel)
     {
         // An ACL permits each command separately. SCAN shows the names of all keys, whatever its key patterns are.
+        // GETEX and GETDEL count as writes, and an administrator can grant itself the rest.
         var key = new MirrorKeys(target.Prefix).Absent;
         RedisRequest[] requests =
         [
             new("SELECT", target.Database), new("GET", key), new("MGET", key), new("GETRANGE", key, 0, 0),
             new("LRANGE", key, 0, 0), new("DUMP", key), new("SCAN", 0, "MATCH", key, "COUNT", 1),
+            new("GETEX", key), new("GETDEL", key), new("ACL", "USERS"),
         ];
         List<RespValue> responses;
         try

@@ -95,7 +95,7 @@ internal sealed partial class MirrorSession
     {
         var found = await ReadMetadataAsync(cancel).ConfigureAwait(false);
         await RequireOwnAsync(found, cancel).ConfigureAwait(false);
-        var holdsMirror = !_target.TakesOver || found.Cluster == ClusterId;
+        var holdsMirror = !_target.TakesOver || found.Cluster is not null;
         await _guard.RequirePrivateAsync(holdsMirror, cancel).ConfigureAwait(false);
         await LookForEvictionAsync(cancel).ConfigureAwait(false);
         _fence = found.Session;

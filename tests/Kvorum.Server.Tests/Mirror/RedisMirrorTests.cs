@@ -107,7 +107,7 @@ public sealed class RedisMirrorTests
 
         Assert.Contains("public=true", paused.Problem, StringComparison.Ordinal);
         Assert.Equal("other", Assert.Single((await redis.AskAsync("KEYS", "*")).Items).Text);
-        await redis.AskAsync("ACL", "SETUSER", "default", "-@read", "+exists");
+        await redis.AskAsync("ACL", "SETUSER", "default", "-@all", "+exists");
         await mirror.UntilAsync(status => status.Revision == kvorum.Revision);
         Assert.Equal(2, (await redis.AskAsync("EXISTS", "app:card", "app:later")).Integer);
     }
@@ -146,11 +146,12 @@ public sealed class RedisMirrorTests
         (string Rules, bool IsExposed)[] steps =
         [
             ("", false), ("+get ~other:*", false), ("+scan ~other:*", true), ("+mget ~app:*", true), ("+set ~*", false),
-            ("+get ~*", true), ("resetpass >secret +get ~*", false),
+            ("+get ~*", true), ("+getex ~*", true), ("+@admin", true), ("resetpass >secret +get ~*", false),
         ];
         foreach (var (rules, isExposed) in steps)
         {
-            await redis.AskAsync($"ACL SETUSER default resetkeys -@all +acl {rules}".TrimEnd().Split(' '));
+            var command = $"ACL SETUSER default resetkeys -@all +acl|setuser {rules}";
+            await redis.AskAsync(command.TrimEnd().Split(' '));
             clock.Advance(MirrorLimits.ExposureInterval);
             Assert.True(isExposed == await exposure.IsExposedAsync(TestContext.Current.CancellationToken), rules);
         }
