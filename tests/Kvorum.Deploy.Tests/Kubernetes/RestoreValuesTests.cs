@@ -31,6 +31,7 @@ public sealed class RestoreValuesTests(ControlPlane plane)
 
         await ServeAsync();
         Assert.Equal(Refused, await DeployAsync(Other));
+        Assert.Equal(Keeps, await DeployAsync($"{Backup},auth.open=false")); // Securing it restores nothing.
         Assert.Equal(Keeps, await DeployAsync(Backup));
         Assert.Equal(Refused, await DeployAsync($"{Backup},restore.at=7"));
 

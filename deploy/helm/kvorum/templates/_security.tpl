@@ -85,7 +85,7 @@ the problems of both parts, so that one correction is enough.
   cluster had no {{ $feature }}, set {{ .part }}.open=true. If it had, set {{ $own }}
   {{- if $exists }}={{ $generated }}, or the Secret that it used{{ end }}. If they are empty, set
   {{ .part }}.open=false.
-{{- else if and (eq .part "auth") .root.Values.restore.file }}
+{{- else if and (eq .part "auth") (include "kvorum.isRestoring" .root) }}
   expected auth.existingSecret or auth.open=true with restore.file, found neither. A restore brings back the backup's
   password.{{ if $exists }} If that is the generated one, set auth.existingSecret={{ $generated }}.{{ end }}
 {{- end }}
