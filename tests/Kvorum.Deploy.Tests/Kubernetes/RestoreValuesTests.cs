@@ -136,7 +136,7 @@ public sealed class RestoreValuesTests(ControlPlane plane)
     {
         string[] open = chart == Chart.Folder ? [Chart.Open] : [];
         var (code, output) = await plane.TryHelmAsync(
-            _space, ["upgrade", "--install", "kvorum", chart, "--set", values, .. open]);
+            _space, ["upgrade", "--install", "kvorum", chart, .. open, "--set", values]);
         if (code != 0)
         {
             return output.Contains("restore: expected a new cluster", StringComparison.Ordinal) ? Refused : output;
