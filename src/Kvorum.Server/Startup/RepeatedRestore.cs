@@ -8,15 +8,12 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class RepeatedRestore
 {
-    /// <summary>Only an address that drops packets takes this long.</summary>
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
-
     /// <param name="restored">The metadata that the restore is about to write.</param>
     /// <exception cref="IOException">That cluster runs already, and has had this member.</exception>
     public static async Task RefuseAsync(ServerOptions options, MemberMetadata restored, CancellationToken cancel)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(Timeout);
+        limit.CancelAfter(PeerLimits.HandshakeTimeout);
         var others = Contact.Of(ContactReason.Member, restored.Members.Where(one => one.Node != restored.Node));
         await Task.WhenAll(others.Select(async other =>
         {
