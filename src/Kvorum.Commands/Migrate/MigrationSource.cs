@@ -89,7 +89,8 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
             CertificateChainPolicy = options.Tls?.CertificateChainPolicy,
             RemoteCertificateValidationCallback = options.Tls?.RemoteCertificateValidationCallback,
         };
-        using var anonymous = new KvorumClient(options with { User = null, Password = null, Tls = tls });
+        using var anonymous = new KvorumClient(
+            options with { User = null, Password = null, Tls = options.Tls is null ? null : tls });
         try
         {
             var timeout = options.Tls?.ClientCertificateContext is null ? options.Timeout : AnonymousTimeout;
