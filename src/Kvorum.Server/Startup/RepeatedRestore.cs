@@ -30,7 +30,7 @@ internal static class RepeatedRestore
         })).ConfigureAwait(false);
     }
 
-    /// <returns>Null if no node responds, or if this machine lacks the peers' TLS files, which a restore may.</returns>
+    /// <returns>Null if no node responds, or if the peers' TLS files are not installed yet.</returns>
     private static async Task<ReceivedHello?> IdentifyAsync(ServerOptions options, Uri url, CancellationToken cancel)
     {
         try

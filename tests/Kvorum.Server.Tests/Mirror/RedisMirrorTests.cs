@@ -132,6 +132,10 @@ public sealed class RedisMirrorTests
             await redis.WaitForAsync("app:card", "1");
         }
 
+        // The mirror of a former cluster holds the same secrets.
+        var owner = System.Text.Encoding.UTF8.GetString(new MirrorKeys("app:").Cluster);
+        Assert.NotNull(await redis.GetAsync(owner));
+        await redis.AskAsync("SET", owner, "0123456789abcdef");
         using var restarted = new Running(redis, kvorum, $"{redis.Url}?prefix=app:&takeover=true", () => true);
         await redis.WaitForAsync("app:card", null);
     }
