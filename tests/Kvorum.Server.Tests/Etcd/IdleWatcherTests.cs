@@ -17,6 +17,10 @@ public sealed class IdleWatcherTests
         await cluster.StartAsync(cluster.Options(1));
         using var etcd = new EtcdClient(cluster.Url(1, "/"));
         await etcd.RevisionAsync();
+
+        // A put is acknowledged before the watchers learn of it. This watcher shows when they have.
+        using var witness = cluster.Servers[0].Node.Watch(new("idle"u8.ToArray(), default, StartRevision: 0), _ => { });
+        await Wait.UntilAsync("a synced watcher", Wait.Usual, () => witness.Take([]).IsCurrent && witness.IsSynced);
         using var watch = await etcd.WatchAsync();
         foreach (var create in (WatchCreateRequest[])
         [
@@ -32,6 +36,7 @@ public sealed class IdleWatcherTests
         watch.EndRequests(); // Otherwise HttpClient drops what is unread when the connection closes.
         await etcd.PutAsync("other", "1");
         var revision = (await etcd.PutAsync("other", "2")).Header.Revision;
+        await Wait.UntilAsync("the watchers' progress", Wait.Usual, () => witness.CurrentRevision == revision);
         await (compacts ? etcd.CompactAsync(revision) : cluster.Servers[0].StopAsync());
 
         var told = await watch.NextAsync();
