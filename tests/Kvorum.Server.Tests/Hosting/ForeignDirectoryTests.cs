@@ -97,24 +97,34 @@ public sealed class ForeignDirectoryTests
     [InlineData(true)]
     public async Task A_wiped_first_node_takes_no_write_while_even_a_leaderless_member_calls(bool hasOtherId)
     {
-        await using var cluster = new TestCluster(2);
+        await using var cluster = new TestCluster(3);
         var options = Alone(1);
+        if (hasOtherId)
+        {
+            var backup = await ReplacedClusterTests.WriteAndStopAsync(cluster);
+            Array.ForEach([1, 2], node => Directory.Delete(Alone(node).DataPath, recursive: true));
+            EtcdImport.Run(options, backup);
+        }
+
         var first = await cluster.StartAsync(options);
         await first.Node.PutTextAsync("key", "value", Cancel);
-        await first.StopAsync();
-        first = await cluster.StartAsync(options with { ForcesNewCluster = hasOtherId });
         var second = await cluster.StartAsync(Alone(2) with { JoinUrls = [cluster.Url(1, "/")] });
         await Wait.UntilAsync("the promotion", Wait.Usual, () => first.Node.Status.Members.All(one => one.IsVoter));
         await cluster.SettledAsync();
         await first.StopAsync();
         Directory.Delete(options.DataPath, recursive: true);
 
-        await cluster.StartAsync(options with { FirstNodeWait = 1.5 * PeerLimits.BackOffMax });
+        var wiped = await cluster.StartAsync(options with { FirstNodeWait = 1.5 * PeerLimits.BackOffMax });
 
+        Assert.Equal(hasOtherId, wiped.Node.Status.ClusterId != second.Node.Status.ClusterId);
         using var value = new StringContent("lost");
         using var response = await cluster.Http.PutAsync(cluster.Url(1, "/v1/kv/new"), value, Cancel);
         Assert.Equal(503, (int)response.StatusCode);
-        await cluster.GetUntilAsync(1, "/", body => body.Contains(Finding.MustJoin, StringComparison.Ordinal));
+
+        // If a member with the same id calls before the wiped node's first election, that node gives up its vote and
+        // founds no cluster, so there is nothing to pause.
+        await cluster.GetUntilAsync(1, "/", body => body.Contains(Finding.MustJoin, StringComparison.Ordinal)
+            || (!hasOtherId && wiped.Node.Status is { MayVote: false, Role: not Node.NodeRole.Leader }));
         Assert.False(second.Stopped.IsCompleted);
 
         ServerOptions Alone(int node) =>
