@@ -70,8 +70,8 @@ list_release() {
   cluster_version=$(jq -e .supported_version "$work/memory/versions.json")
   echo "$name $commit" >> eng/releases.txt
   edit README.md "s/0\.1 to $last_name/0.1 to $name/"
-  edit docs/formats.md "/^\| $last_name \|/a| $name | 1 to $cluster_version | \`$commit\` |"
-  sed -i "s/| not released |\$/| \`$commit\` |/" docs/formats.md
+  edit docs/internals/formats.md "/^\| $last_name \|/a| $name | 1 to $cluster_version | \`$commit\` |"
+  sed -i "s/| not released |\$/| \`$commit\` |/" docs/internals/formats.md
   edit CHANGELOG.md "s/^## $name(\.0)?(-dev)?$/## $name\n\nReleased on $(git log -1 --format=%cs)./"
 }
 

@@ -76,7 +76,9 @@ static void AddPage(string path, HashSet<string> added)
         return;
     }
 
-    var text = File.ReadAllText(path);
+    // The contributors' pages can be reached through links, but not through the search.
+    var header = path.StartsWith("docs/internals/", StringComparison.Ordinal) ? "---\n_noindex: true\n---\n\n" : "";
+    var text = header + File.ReadAllText(path);
     File.WriteAllText(InputFile(PageOf(path)), Path.GetExtension(path) == ".md"
         ? Regex.Replace(text, $"{Code}|{Link}", match => match.Value[0] == '`' ? match.Value : Add(match))
         : $"# {path}\n\n````{Path.GetExtension(path).TrimStart('.')}\n{text.TrimEnd()}\n````\n");

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace Kvorum.Client;
 
-/// <summary>A stored cache entry: its expiration settings and its payload (docs/formats.md, "Cache values").</summary>
+/// <summary>A stored cache entry: its expiration settings and its payload (docs/layouts.md, "Cache values").</summary>
 /// <param name="Sliding">The sliding expiration; zero for none.</param>
 /// <param name="End">The absolute expiration; null for none.</param>
 internal readonly record struct CacheValue(TimeSpan Sliding, DateTimeOffset? End, ReadOnlyMemory<byte> Bytes)

@@ -367,7 +367,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         {
             turn();
         }
-#pragma warning disable CA1031 // Outermost loop: any exception stops the node (docs/style.md, Errors).
+#pragma warning disable CA1031 // Outermost loop: any exception stops the node (docs/internals/style.md, Errors).
         catch (Exception e)
 #pragma warning restore CA1031
         {

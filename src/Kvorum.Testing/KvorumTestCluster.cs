@@ -12,7 +12,7 @@ namespace Kvorum.Testing;
 /// <remarks>
 /// The seed determines which messages on each link are lost or delayed, and the order of <see cref="PickNode"/>. It
 /// does not control the timing of threads, disks or elections, so a test that failed may pass with the same seed. Only
-/// Kvorum's own simulator (docs/simulator.md) reproduces runs exactly.
+/// Kvorum's own simulator (docs/internals/simulator.md) reproduces runs exactly.
 /// </remarks>
 public sealed class KvorumTestCluster : IAsyncDisposable
 {

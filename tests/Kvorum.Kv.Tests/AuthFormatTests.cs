@@ -3,7 +3,7 @@ using static Kvorum.Kv.Tests.TestMachine;
 
 namespace Kvorum.Kv.Tests;
 
-/// <summary>The bytes of cluster version 3, as docs/formats.md describes them.</summary>
+/// <summary>The bytes of cluster version 3, as docs/internals/formats.md describes them.</summary>
 public class AuthFormatTests
 {
     private const string Root = "726F6F74";

@@ -7,7 +7,9 @@ public class ListDeltaTests
 {
     private static readonly string LongItem = new('x', 4_000);
 
-    /// <summary>State format 5, field by field as in docs/formats.md: a put and an append. Never regenerate.</summary>
+    /// <summary>
+    /// State format 5, field by field as in docs/internals/formats.md: a put and an append. Never regenerate.
+    /// </summary>
     private static readonly byte[] Fixture =
     [
         .. Hex("4B564253 0500 0300000000000000 0300000000000000 0000000000000000 3CF710F6CC10E349 0200"),

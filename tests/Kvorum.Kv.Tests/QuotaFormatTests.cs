@@ -2,7 +2,7 @@ using static Kvorum.Kv.Tests.TestMachine;
 
 namespace Kvorum.Kv.Tests;
 
-/// <summary>The bytes of cluster version 6, as docs/formats.md describes them.</summary>
+/// <summary>The bytes of cluster version 6, as docs/internals/formats.md describes them.</summary>
 public class QuotaFormatTests
 {
     private const string Zeros = "00000000000000";

@@ -134,7 +134,7 @@ public class StateHashTests
         Assert.Equal(300, hashes.Count);
     }
 
-    /// <summary>docs/formats.md, "State hash", written once more with plain big numbers.</summary>
+    /// <summary>docs/internals/formats.md, "State hash", written once more with plain big numbers.</summary>
     private static class Reference
     {
         private const ulong A = 0x9E37_79B9_7F4A_7C15;

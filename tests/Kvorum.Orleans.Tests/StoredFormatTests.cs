@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Kvorum.Orleans.Tests;
 
-/// <summary>Keys and values as docs/formats.md specifies them. Later versions must keep reading these.</summary>
+/// <summary>Keys and values as docs/layouts.md specifies them. Later versions must keep reading these.</summary>
 [Collection(nameof(NodeCollection))]
 public sealed class StoredFormatTests(NodeFixture node)
 {

@@ -28,6 +28,7 @@ public sealed class SiteTests
             .ToDictionary(path => path, File.ReadAllText);
         var search = Assert.IsType<JsonObject>(JsonNode.Parse(await File.ReadAllTextAsync(site.At("index.json"))));
         var manual = Repository.Files("*.md").Where(path => path.StartsWith("docs/", StringComparison.Ordinal))
+            .Where(path => !path.StartsWith("docs/internals/", StringComparison.Ordinal))
             .Select(path => Path.ChangeExtension(path.Replace("README", "index"), "html"));
 
         Assert.Equal(PackageFeed.Ids.Length, Types.Length);
@@ -38,6 +39,7 @@ public sealed class SiteTests
             Assert.Contains($"href=\"{parts[1]}\"", pages[site.At($"{parts[0]}/toc.html")]);
         });
         Assert.False(search.ContainsKey("api/Kvorum.Kv.KvMachine.html"));
+        Assert.False(search.ContainsKey("docs/internals/formats.html"));
         Assert.Empty(BrokenLinks(pages));
     }
 

@@ -4,7 +4,7 @@ using static Kvorum.Raft.Tests.Replicas;
 namespace Kvorum.Raft.Tests;
 
 /// <summary>
-/// docs/formats.md, peer messages and log entry: every message survives a round trip, no bytes can do harm.
+/// docs/internals/formats.md, peer messages and log entry: every message survives a round trip, no bytes can do harm.
 /// </summary>
 public sealed class CodecTests
 {

@@ -27,7 +27,8 @@ public static class ReleasedBuild
 
     /// <summary>The highest that the release supports, according to the formats page.</summary>
     public static int ClusterVersionOf(string release) => int.Parse(
-        Regex.Match(Repository.Read("docs/formats.md"), $@"\n\| {Regex.Escape(release)} \| (?:1 to )?(\d+) \|")
+        Regex.Match(
+            Repository.Read("docs/internals/formats.md"), $@"\n\| {Regex.Escape(release)} \| (?:1 to )?(\d+) \|")
             .Groups[1].Value,
         provider: null);
 

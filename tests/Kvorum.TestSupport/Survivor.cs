@@ -5,7 +5,7 @@ namespace Kvorum.TestSupport;
 /// <summary>A node that has lost its quorum.</summary>
 public static class Survivor
 {
-    /// <summary>The offset of the log's last index in the file "applied" (docs/formats.md).</summary>
+    /// <summary>The offset of the log's last index in the file "applied" (docs/internals/formats.md).</summary>
     private const int LastIndexAt = 32;
 
     /// <summary>Waits until the node would still know what it has applied after a crash.</summary>

@@ -3,10 +3,10 @@ using System.Xml.Linq;
 
 namespace Kvorum.Tidy;
 
-/// <summary>docs/architecture.md and Kvorum.slnx name what is there, and nothing that is not.</summary>
+/// <summary>docs/internals/architecture.md and Kvorum.slnx name what is there, and nothing that is not.</summary>
 public sealed partial class ArchitectureDocumentTests
 {
-    private const string Document = "docs/architecture.md";
+    private const string Document = "docs/internals/architecture.md";
 
     [GeneratedRegex(@"^### `(Kvorum\.[\w.]+)`\s*$", RegexOptions.Multiline)]
     private static partial Regex ProjectHeading();

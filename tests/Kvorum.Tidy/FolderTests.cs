@@ -20,7 +20,8 @@ public sealed class FolderTests
         Ratchet.Check(
             "folder-order",
             string.Concat(backward.Select(types => $"{types.Key}: {string.Join(", ", types)}\n"))
-                + "A folder uses only those above it in docs/architecture.md. Move a type, or reorder the table:",
+                + "A folder uses only those above it in docs/internals/architecture.md. "
+                + "Move a type, or reorder the table:",
             backward.ToDictionary(types => types.Key, types => types.Count()));
     }
 

@@ -4,7 +4,7 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Kvorum.Tidy;
 
-/// <summary>Names that fit everything say nothing (docs/style.md, "Names").</summary>
+/// <summary>Names that fit everything say nothing (docs/internals/style.md, "Names").</summary>
 public sealed partial class NamingTests
 {
     private static readonly string[] ForbiddenFolders =

@@ -2,7 +2,7 @@ using Kvorum.Tidy.Source;
 
 namespace Kvorum.Tidy;
 
-/// <summary>A method fits a screen, a file a sitting, a line a window (docs/style.md, "Shape").</summary>
+/// <summary>A method fits a screen, a file a sitting, a line a window (docs/internals/style.md, "Shape").</summary>
 public sealed class SizeTests
 {
     private const int MethodLinesMax = 70;

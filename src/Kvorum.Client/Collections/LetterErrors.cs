@@ -3,7 +3,7 @@ using System.Text.Unicode;
 namespace Kvorum.Client;
 
 /// <summary>
-/// The errors of a queue's dead letters, under <c>NAME/errors/</c> (docs/formats.md). They are written and deleted in
+/// The errors of a queue's dead letters, under <c>NAME/errors/</c> (docs/layouts.md). They are written and deleted in
 /// requests of their own, so that moving a letter needs neither free space nor a permission for them. Thread-safe.
 /// </summary>
 internal sealed class LetterErrors(KvorumClient client, QueueKeys keys, bool storesMessages = false)

@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace Kvorum.Client;
 
-/// <summary>Tells the keys of a set's JSON members from other keys under its prefix (docs/formats.md).</summary>
+/// <summary>Tells the keys of a set's JSON members from other keys under its prefix (docs/layouts.md).</summary>
 internal static class MemberKeys
 {
     /// <summary>Accepts whatever a serializer's options or converters may have written.</summary>

@@ -26,7 +26,7 @@ internal enum ItemState
 }
 
 /// <summary>
-/// A queue item's id: the last 36 hexadecimal digits of its key (docs/formats.md). The id encodes the item's state, so
+/// A queue item's id: the last 36 hexadecimal digits of its key (docs/layouts.md). The id encodes the item's state, so
 /// an item changes state by moving to another key. All ids have the same length, so such a move needs no extra space
 /// and cannot be refused by a quota.
 /// </summary>

@@ -6,7 +6,7 @@ namespace Kvorum.Client;
 /// <param name="Marker">The item's marker key under <c>taken/</c>.</param>
 internal readonly record struct ItemChange(Bytes Marker, long Revision, bool IsFree);
 
-/// <summary>The keys of a queue (docs/formats.md).</summary>
+/// <summary>The keys of a queue (docs/layouts.md).</summary>
 internal sealed class QueueKeys(string name)
 {
     public string Name { get; } = name;

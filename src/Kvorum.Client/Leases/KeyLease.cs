@@ -14,7 +14,7 @@ internal static class KeyLease
 
     /// <summary>
     /// The number of bits in the serial number of a server-generated lease id. Such an id consists of 43 bits of the
-    /// key's hash, followed by the serial number (docs/formats.md, "Commands").
+    /// key's hash, followed by the serial number (docs/internals/formats.md, "Commands").
     /// </summary>
     private const int SerialBits = 20;
 

@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Builds the JSON that identifies a lock's holder or waiter to operators (docs/formats.md, "Lock keys").
+/// Builds the JSON that identifies a lock's holder or waiter to operators (docs/layouts.md, "Lock keys").
 /// </summary>
 internal static class LockClaim
 {

@@ -23,7 +23,7 @@ internal record struct UndoTally(long Written, long Changed, long LeaseEnded, lo
 /// <summary>
 /// A file that holds the changes that an undo command will make, and its progress. With the values in a file, they need
 /// not be kept in memory, and an interrupted undo can resume even after the history has been compacted. The layout is
-/// in docs/formats.md.
+/// in docs/internals/formats.md.
 /// </summary>
 internal sealed class UndoPlan : IDisposable
 {

@@ -1,7 +1,7 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// The holders and waiters (tickets) that one session has for one lock name (docs/formats.md, "Lock keys"). All access
+/// The holders and waiters (tickets) that one session has for one lock name (docs/layouts.md, "Lock keys"). All access
 /// must be under the session's <c>_gate</c>.
 /// </summary>
 /// <remarks>

@@ -6,7 +6,7 @@ namespace Kvorum.Kv;
 
 /// <summary>
 /// One encoded part of an <see cref="AuthState"/>: the settings, a role, a user or a token. Snapshots, engines and the
-/// state hash all use this encoding (docs/formats.md).
+/// state hash all use this encoding (docs/internals/formats.md).
 /// </summary>
 /// <param name="Content">Empty for a deletion.</param>
 internal readonly record struct AuthRecord(byte[] Id, byte[] Content)

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>Encodes and decodes commands. The layout is in docs/formats.md.</summary>
+/// <summary>Encodes and decodes commands. The layout is in docs/internals/formats.md.</summary>
 public static class CommandCodec
 {
     internal const byte Version = 1;

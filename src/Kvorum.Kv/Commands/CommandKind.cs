@@ -25,7 +25,7 @@ public enum CommandKind : byte
 }
 
 /// <summary>
-/// The bits of a command's flags byte. docs/formats.md lists which bits are valid for each kind of command.
+/// The bits of a command's flags byte. docs/internals/formats.md lists which bits are valid for each kind of command.
 /// </summary>
 [Flags]
 internal enum CommandFlags : byte

@@ -5,8 +5,8 @@ namespace Kvorum.Kv;
 
 /// <summary>
 /// The change that one append makes to a list value: the new list is the first <see cref="Offset"/> bytes of the
-/// previous one, followed by <see cref="Suffix"/>. Engines and snapshots share the encoding (docs/formats.md, "List
-/// deltas").
+/// previous one, followed by <see cref="Suffix"/>. Engines and snapshots share the encoding (docs/internals/formats.md,
+/// "List deltas").
 /// </summary>
 public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
 {

@@ -6,7 +6,7 @@ namespace Kvorum.Kv;
 /// <summary>
 /// A chained, non-cryptographic 64-bit hash. It is used to detect replicas whose states have diverged, and to detect a
 /// session that sends two different commands with the same sequence number. The hash is stored in snapshots, so every
-/// machine and every release must compute the same value (docs/formats.md, "State hash").
+/// machine and every release must compute the same value (docs/internals/formats.md, "State hash").
 /// </summary>
 /// <remarks>
 /// Each 16 bytes are folded by one 64 × 64 → 128 bit multiplication. Long inputs use two independent chains, to hide

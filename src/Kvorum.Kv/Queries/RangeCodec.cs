@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>Encodes and decodes a range query inside a transaction (docs/formats.md, "Commands").</summary>
+/// <summary>Encodes and decodes a range query inside a transaction (docs/internals/formats.md, "Commands").</summary>
 internal static class RangeCodec
 {
     /// <summary>

@@ -21,7 +21,7 @@ public abstract record Quota
 
     private protected abstract long?[] Limits { get; }
 
-    /// <summary>Encodes the quota for storage; see docs/formats.md.</summary>
+    /// <summary>Encodes the quota for storage; see docs/internals/formats.md.</summary>
     public byte[] Encode()
     {
         var id = Id;

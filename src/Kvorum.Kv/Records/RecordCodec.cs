@@ -3,7 +3,8 @@ using System.Buffers.Binary;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Encodes and decodes the engine's records of sessions, leases and alarms (docs/formats.md, "Engine on RocksDB").
+/// Encodes and decodes the engine's records of sessions, leases and alarms (docs/internals/formats.md, "Engine on
+/// RocksDB").
 /// </summary>
 internal static class RecordCodec
 {

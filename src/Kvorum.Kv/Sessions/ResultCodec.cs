@@ -2,7 +2,7 @@ namespace Kvorum.Kv;
 
 /// <summary>
 /// Encodes and decodes the <c>Detail</c> of command results, which the session table and its snapshot keep in order to
-/// answer retries (docs/formats.md, "Recorded responses").
+/// answer retries (docs/internals/formats.md, "Recorded responses").
 /// </summary>
 internal static class ResultCodec
 {

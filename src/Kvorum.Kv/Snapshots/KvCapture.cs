@@ -105,7 +105,8 @@ public sealed class KvCapture : IDisposable
     }
 
     /// <summary>
-    /// Writes rows, compacted revision, sessions, leases, alarms, users and state hash; layout in docs/formats.md.
+    /// Writes rows, compacted revision, sessions, leases, alarms, users and state hash; layout in
+    /// docs/internals/formats.md.
     /// </summary>
     public void WriteTo(ByteSink sink) => WriteAt(sink, Revision);
 

@@ -2,7 +2,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>The constants of the snapshot body's format (docs/formats.md, "Snapshot body").</summary>
+/// <summary>The constants of the snapshot body's format (docs/internals/formats.md, "Snapshot body").</summary>
 internal static class SnapshotFormat
 {
     public const uint Magic = 0x5342_564B; // "KVBS" in little-endian byte order.

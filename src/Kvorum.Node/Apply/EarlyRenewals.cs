@@ -16,7 +16,7 @@ namespace Kvorum.Node;
 internal sealed class EarlyRenewals
 {
     /// <summary>
-    /// The offsets of an encoded command's kind and flags, and the flag bits used here (docs/formats.md).
+    /// The offsets of an encoded command's kind and flags, and the flag bits used here (docs/internals/formats.md).
     /// </summary>
     private const int KindAt = 1, FlagsAt = 2, LeaseFlag = 4, SenderFlags = 32 | 64;
 

@@ -6,9 +6,9 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Manages the file "applied" (docs/formats.md), which records a log entry. As long as the file exists, the node has
-/// applied no later entry. A restarted node that replays its log up to that entry is therefore as up to date as it was
-/// before, and can serve local reads without waiting for a leader.
+/// Manages the file "applied" (docs/internals/formats.md), which records a log entry. As long as the file exists, the
+/// node has applied no later entry. A restarted node that replays its log up to that entry is therefore as up to date
+/// as it was before, and can serve local reads without waiting for a leader.
 /// </summary>
 /// <remarks>
 /// The file is written only when the node stops or has lost its quorum, so ordinary writes never wait for it. Not

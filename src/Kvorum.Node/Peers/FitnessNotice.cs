@@ -4,8 +4,8 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// A frame that reports how well the sender would perform as leader (<see cref="Fitness"/>). It is not a Raft message,
-/// and its layout is in docs/formats.md. Each notice echoes the timestamp of the last one received, which gives the
-/// round-trip time without a dedicated response, as in NTP.
+/// and its layout is in docs/internals/formats.md. Each notice echoes the timestamp of the last one received, which
+/// gives the round-trip time without a dedicated response, as in NTP.
 /// </summary>
 /// <param name="SentAt">Microseconds on the sender's clock; never 0.</param>
 /// <param name="Echo">The <paramref name="SentAt"/> of the receiver's last notice; 0 for none.</param>

@@ -6,7 +6,7 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// Measures how long log entries take to reach each stage, such as synced, committed and applied, on this node. The
-/// times are recorded as "timing" events (docs/formats.md, Recordings). Used only on the replica's thread.
+/// times are recorded as "timing" events (docs/layouts.md, Recordings). Used only on the replica's thread.
 /// </summary>
 /// <remarks>
 /// Times come from this node's monotonic clock, and are relative to when this node appended the entry. Under load, an

@@ -7,7 +7,7 @@ namespace Kvorum.Node;
 /// <summary>
 /// A human-readable event in a recording. Its text omits the subject, which is always this node, as in "leads term 3".
 /// </summary>
-/// <param name="Event">A stable, machine-readable event name (docs/formats.md, Recordings).</param>
+/// <param name="Event">A stable, machine-readable event name (docs/layouts.md, Recordings).</param>
 internal readonly record struct RecordedMessage(string Event, string Text, bool IsWarning = false)
 {
     /// <summary>The member with which contact was lost or regained.</summary>

@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>Writes a peer's message as the JSON fields of a recorded event (docs/formats.md, Recordings).</summary>
+/// <summary>Writes a peer's message as the JSON fields of a recorded event (docs/layouts.md, Recordings).</summary>
 internal static class MessageFields
 {
     /// <summary>

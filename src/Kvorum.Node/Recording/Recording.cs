@@ -6,7 +6,7 @@ using System.Text.Json;
 namespace Kvorum.Node;
 
 /// <summary>
-/// A node's recent events, as JSON lines (docs/formats.md, Recordings). It keeps up to <see cref="BytesMax"/>, and
+/// A node's recent events, as JSON lines (docs/layouts.md, Recordings). It keeps up to <see cref="BytesMax"/>, and
 /// evicts the oldest peer messages separately from other events. Thread-safe.
 /// </summary>
 /// <remarks>

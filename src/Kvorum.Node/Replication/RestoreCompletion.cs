@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Makes the leader of a restored cluster raise the revision and discard the history (docs/formats.md, "Migrations").
-/// The members were restored at different times, so they can agree on a reading of the clock only through the log.
-/// Used on the replica's thread.
+/// Makes the leader of a restored cluster raise the revision and discard the history (docs/internals/formats.md,
+/// "Migrations"). The members were restored at different times, so they can agree on a reading of the clock only
+/// through the log. Used on the replica's thread.
 /// </summary>
 internal sealed class RestoreCompletion(NodeOptions options, KvMachine machine, Proposals proposals, TimeProvider time)
 {

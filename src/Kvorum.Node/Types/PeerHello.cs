@@ -5,7 +5,7 @@ using System.Numerics;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The handshake message that each end of a peer connection sends first. The layout is in docs/formats.md.
+/// The handshake message that each end of a peer connection sends first. The layout is in docs/internals/formats.md.
 /// </summary>
 /// <param name="ClusterId">Must be equal on both ends.</param>
 /// <param name="Node">The sender's id.</param>

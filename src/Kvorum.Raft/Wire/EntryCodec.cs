@@ -3,7 +3,8 @@ using System.Buffers.Binary;
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Encodes and decodes a log entry. Peer frames and log records share the layout, which is in docs/formats.md.
+/// Encodes and decodes a log entry. Peer frames and log records share the layout, which is in
+/// docs/internals/formats.md.
 /// </summary>
 public static class EntryCodec
 {

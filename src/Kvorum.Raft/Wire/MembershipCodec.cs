@@ -4,7 +4,7 @@ namespace Kvorum.Raft;
 
 /// <summary>
 /// Encodes and decodes a membership. Log entries, peer messages and snapshot files share the layout, which is in
-/// docs/formats.md.
+/// docs/internals/formats.md.
 /// </summary>
 public static class MembershipCodec
 {

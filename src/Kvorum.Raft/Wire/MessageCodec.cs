@@ -3,7 +3,7 @@ using System.Diagnostics;
 
 namespace Kvorum.Raft;
 
-/// <summary>Encodes and decodes Raft messages. The layout is in docs/formats.md.</summary>
+/// <summary>Encodes and decodes Raft messages. The layout is in docs/internals/formats.md.</summary>
 public static partial class MessageCodec
 {
     /// <summary>The first byte of every message.</summary>

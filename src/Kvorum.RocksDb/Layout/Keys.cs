@@ -59,8 +59,8 @@ internal enum Obsolete : byte
 }
 
 /// <summary>
-/// Encodes RocksDB keys (docs/formats.md, "Engine on RocksDB"). A key has three parts: a generation number, which
-/// increases with every snapshot load; a byte for the table; and the sort key within that table.
+/// Encodes RocksDB keys (docs/internals/formats.md, "Engine on RocksDB"). A key has three parts: a generation number,
+/// which increases with every snapshot load; a byte for the table; and the sort key within that table.
 /// </summary>
 /// <remarks>All tables share one column family, so that every flush stores a consistent state. See DESIGN.md.</remarks>
 internal static class Keys

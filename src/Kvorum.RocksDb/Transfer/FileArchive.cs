@@ -7,8 +7,8 @@ using Kvorum.Storage;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Serializes the files of a closed database as one stream (docs/formats.md, "Engine files"). The stream has file
-/// numbers rather than names, so a sender cannot choose where files are written.
+/// Serializes the files of a closed database as one stream (docs/internals/formats.md, "Engine files"). The stream has
+/// file numbers rather than names, so a sender cannot choose where files are written.
 /// </summary>
 internal static class FileArchive
 {

@@ -17,8 +17,8 @@ internal enum ArchiveFileKind
 }
 
 /// <summary>
-/// An archive file, with the properties that are parsed from its name (docs/formats.md, "Archive"). The file names
-/// alone are enough to determine which periods of time can be restored.
+/// An archive file, with the properties that are parsed from its name (docs/internals/formats.md, "Archive"). The file
+/// names alone are enough to determine which periods of time can be restored.
 /// </summary>
 /// <param name="Folder">
 /// TIMELINE/full for a full backup, or TIMELINE/log/GROUP for a log file. TIMELINE is the folder that holds one

@@ -27,7 +27,7 @@ internal sealed class ArchiveException(string message, Exception? inner = null) 
 internal sealed record ArchivePreamble(IReadOnlyList<ulong> Incarnations, LogMark End);
 
 /// <summary>
-/// The file format of the backup archive, shared by its writer and reader (docs/formats.md, "Archive").
+/// The file format of the backup archive, shared by its writer and reader (docs/internals/formats.md, "Archive").
 /// </summary>
 internal static class ArchiveFormat
 {

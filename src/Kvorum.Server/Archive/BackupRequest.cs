@@ -4,9 +4,9 @@ using System.Text;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// The file in an archive's root that asks a cluster for a full backup (docs/formats.md, "Archive"). After the backup,
-/// the leader deletes the file. If it lacks permission to delete, it instead writes a receipt file into its cluster's
-/// folder (timeline).
+/// The file in an archive's root that asks a cluster for a full backup (docs/internals/formats.md, "Archive"). After
+/// the backup, the leader deletes the file. If it lacks permission to delete, it instead writes a receipt file into its
+/// cluster's folder (timeline).
 /// </summary>
 /// <param name="Text">
 /// The name of the target cluster's folder, and a random id. Release 0.3 writes an empty file, which any cluster may

@@ -4,7 +4,8 @@ namespace Kvorum.Server.Archive;
 
 /// <summary>
 /// A span of wall-clock time that no leader saw pass, because the clock jumped ahead or the cluster was down. An empty
-/// file in the timeline records it (docs/formats.md, "Archive"), so that no later leader counts it for retention.
+/// file in the timeline records it (docs/internals/formats.md, "Archive"), so that no later leader counts it for
+/// retention.
 /// </summary>
 /// <param name="Index">A log index at or after that of every file from before the jump.</param>
 /// <param name="From">Unix milliseconds.</param>

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// An empty file that says how far a timeline's log had been archived (docs/formats.md, "Archive"). Its name sorts
-/// before the timeline's folders, so a copy that was interrupted has the marker but not the end of the log.
+/// An empty file that says how far a timeline's log had been archived (docs/internals/formats.md, "Archive"). Its name
+/// sorts before the timeline's folders, so a copy that was interrupted has the marker but not the end of the log.
 /// </summary>
 /// <param name="Last">The last log index of the newest log file.</param>
 /// <param name="Time">That file's time, in Unix milliseconds.</param>

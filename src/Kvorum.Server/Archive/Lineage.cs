@@ -3,9 +3,9 @@ using System.Globalization;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Manages the marker files of a timeline, which is one cluster's folder in the archive (docs/formats.md, "Archive").
-/// They record the members' addresses, and the older timelines that this one replaces and may delete. The files are
-/// empty and only their names matter, so reading them needs no encryption key.
+/// Manages the marker files of a timeline, which is one cluster's folder in the archive (docs/internals/formats.md,
+/// "Archive"). They record the members' addresses, and the older timelines that this one replaces and may delete. The
+/// files are empty and only their names matter, so reading them needs no encryption key.
 /// </summary>
 internal static class Lineage
 {

@@ -5,9 +5,9 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Records which cluster each of a node's backups belongs to (docs/formats.md). A cluster is identified by the ids of
-/// its members' data directories, because two clusters with the same settings have the same cluster id and node names,
-/// but never the same directory ids.
+/// Records which cluster each of a node's backups belongs to (docs/internals/formats.md). A cluster is identified by
+/// the ids of its members' data directories, because two clusters with the same settings have the same cluster id and
+/// node names, but never the same directory ids.
 /// </summary>
 /// <param name="prefix">The prefix of the backups' names: NAME-CLUSTER-.</param>
 internal sealed partial class BackupOwners(string directory, string prefix)

@@ -4,7 +4,7 @@ using Kvorum.Node;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// Once a second, appends the node's metrics to its recording of events (docs/formats.md, "metrics"). The values come
+/// Once a second, appends the node's metrics to its recording of events (docs/layouts.md, "metrics"). The values come
 /// from the same counters as /metrics. Counters are written as running totals, from which readers compute rates.
 /// </summary>
 internal sealed class MetricsRecorder(ServerContext context, StatusSources sources)

@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// Merges the nodes' event recordings into one file (docs/formats.md): a header line, then the events in time order.
+/// Merges the nodes' event recordings into one file (docs/layouts.md): a header line, then the events in time order.
 /// </summary>
 /// <param name="isHistory">
 /// Selects only the events about elections, failures and membership, which are kept longer.

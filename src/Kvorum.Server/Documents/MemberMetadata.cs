@@ -6,8 +6,8 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The file member.json in the data directory (docs/formats.md), which records the node's identity and how it entered
-/// its cluster. A restart uses it instead of the initial cluster flags.
+/// The file member.json in the data directory (docs/internals/formats.md), which records the node's identity and how it
+/// entered its cluster. A restart uses it instead of the initial cluster flags.
 /// </summary>
 /// <param name="Token">The initial cluster token; null for a node that joined later.</param>
 /// <param name="Members">The members to contact until the current membership is known, including this node.</param>

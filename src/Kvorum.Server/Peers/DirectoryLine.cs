@@ -3,7 +3,7 @@ using System.Text;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The handshake line that describes the sender's data directory (docs/formats.md, "Foreign directories").
+/// The handshake line that describes the sender's data directory (docs/internals/formats.md, "Foreign directories").
 /// </summary>
 /// <param name="PeerUrl">
 /// The URL at which the sender can be dialled; null if the sender runs release 0.5 or earlier.

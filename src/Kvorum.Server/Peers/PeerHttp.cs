@@ -17,7 +17,7 @@ internal sealed class PeerHttpException(string message, Exception? inner = null)
     public string? ClientUrl { get; init; }
 }
 
-/// <summary>HTTP/1.1 on a peer port, after a handshake that asks for it (docs/formats.md).</summary>
+/// <summary>HTTP/1.1 on a peer port, after a handshake that asks for it (docs/internals/formats.md).</summary>
 internal static class PeerHttp
 {
     /// <summary>

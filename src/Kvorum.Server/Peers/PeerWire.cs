@@ -8,7 +8,7 @@ using Kvorum.Storage;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A listener's response to a hello. The numbers go on the wire and are never reused (docs/formats.md).
+/// A listener's response to a hello. The numbers go on the wire and are never reused (docs/internals/formats.md).
 /// </summary>
 internal enum PeerVerdict : byte
 {
@@ -31,7 +31,7 @@ internal enum PeerVerdict : byte
 
 /// <summary>
 /// Encodes and decodes the peer protocol apart from the hello itself: text blocks, handshake responses and frame
-/// headers (docs/formats.md).
+/// headers (docs/internals/formats.md).
 /// </summary>
 internal static class PeerWire
 {

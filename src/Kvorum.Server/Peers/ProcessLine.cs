@@ -1,6 +1,8 @@
 namespace Kvorum.Server;
 
-/// <summary>The handshake line that describes the sender's process (docs/formats.md, "Peer connections").</summary>
+/// <summary>
+/// The handshake line that describes the sender's process (docs/internals/formats.md, "Peer connections").
+/// </summary>
 /// <param name="Id">A random id that is chosen at each start; 0 from releases up to 0.4.</param>
 /// <param name="HasWorked">Whether the process has had a leader since it started, and has dialled every member.</param>
 /// <param name="SplitClusters">The cluster ids in the sender's <see cref="SplitRecord"/>.</param>

@@ -5,7 +5,7 @@ namespace Kvorum.Server;
 /// <summary>
 /// A claim that this node's cluster has replaced the cluster of a node that connects to it. A node that was restored
 /// from a backup or started with --force-new-cluster includes this claim when it refuses a connection from another
-/// cluster (docs/formats.md, "Replaced clusters").
+/// cluster (docs/internals/formats.md, "Replaced clusters").
 /// </summary>
 /// <param name="Name">The name of the node that makes the claim.</param>
 /// <param name="IsProven">

@@ -1,7 +1,8 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// The handshake line with the sender's current settings that tell clusters apart (docs/formats.md, "Scopes").
+/// The handshake line with the sender's current settings that tell clusters apart (docs/internals/formats.md,
+/// "Scopes").
 /// </summary>
 /// <param name="TokenHash">Identifies --initial-cluster-token; 0 from releases up to 0.9.</param>
 /// <param name="Scope">The value of --cluster-scope; empty if it is not set.</param>

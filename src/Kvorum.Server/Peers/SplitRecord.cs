@@ -7,7 +7,7 @@ namespace Kvorum.Server;
 /// <summary>
 /// Records the ids of other clusters that have been seen running at the same time as this node's cluster. Such a
 /// cluster is never treated as having replaced this one, or as having been replaced by it, even after a restart
-/// (docs/formats.md, "Replaced clusters").
+/// (docs/internals/formats.md, "Replaced clusters").
 /// </summary>
 internal sealed class SplitRecord(string dataPath)
 {

@@ -4,7 +4,7 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// Records when a write request arrived and when its response was sent, and adds these times to those recorded for the
-/// write's log entry (docs/formats.md, Recordings). It is active only while an open dashboard makes the node record
+/// write's log entry (docs/layouts.md, Recordings). It is active only while an open dashboard makes the node record
 /// such times. Thread-safe.
 /// </summary>
 internal sealed class RequestTimer(Recording recording)

@@ -8,7 +8,7 @@ using Kvorum.Node;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// Finds locks, semaphores and elections, and reports their holders and waiters (docs/formats.md, "Lock keys").
+/// Finds locks, semaphores and elections, and reports their holders and waiters (docs/layouts.md, "Lock keys").
 /// </summary>
 internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
     : NameScan<LockReport>(prefix, from, itemsMax, marks, time)

@@ -4,8 +4,8 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// Gives a node that is started as etcd the entries member/ and member/wal/, by which etcd's start scripts tell that a
-/// directory has data (docs/formats.md, "Data directory"). A new node keeps its files in member/kvorum/. An existing
-/// node's files never move, so its member/ is a link to the data directory.
+/// directory has data (docs/internals/formats.md, "Data directory"). A new node keeps its files in member/kvorum/. An
+/// existing node's files never move, so its member/ is a link to the data directory.
 /// </summary>
 /// <remarks>
 /// The files are not directly in member/, because release 0.9 would take such a directory for empty. It refuses this

@@ -5,7 +5,7 @@ namespace Kvorum.Client;
 
 /// <summary>
 /// Reads and writes entries in the format of etcd's <c>naming/endpoints</c>, with the added member <c>Urls</c>
-/// (docs/formats.md).
+/// (docs/layouts.md).
 /// </summary>
 internal sealed class EntryFormat : IValueSerializer<ServiceEntry>
 {

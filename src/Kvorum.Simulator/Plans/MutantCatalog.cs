@@ -1,7 +1,7 @@
 namespace Kvorum.Simulator;
 
 /// <summary>A realistic bug that is seeded into the code to verify that the simulator finds it.</summary>
-/// <param name="Number">The bug's stable number in docs/simulator.md.</param>
+/// <param name="Number">The bug's stable number in docs/internals/simulator.md.</param>
 /// <param name="Bug">A description that completes the sentence "A node that …".</param>
 /// <param name="Origin">The system or publication that the bug comes from; empty if it has no specific source.</param>
 public sealed record Mutant(int Number, string Bug, string Origin)

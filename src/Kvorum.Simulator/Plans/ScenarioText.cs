@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Formats and parses scenario files. The grammar is in docs/simulator.md.</summary>
+/// <summary>Formats and parses scenario files. The grammar is in docs/internals/simulator.md.</summary>
 /// <remarks>
 /// Each line holds one item, such as "title …", "finds 13", "seed 42", "set voters 5",
 /// "fault 3 Crash at 12.5 for 2 nodes 1 2" or "operation 17 client 2 at 3.21 session: append k1 a17; read k3".

@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A fault event in a recording (docs/formats.md), with a description and the affected nodes or links.
+/// A fault event in a recording (docs/layouts.md), with a description and the affected nodes or links.
 /// </summary>
 internal readonly record struct RecordedFault(string Id, string Kind, string Text)
 {

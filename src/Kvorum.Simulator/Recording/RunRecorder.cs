@@ -7,7 +7,7 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Writes a run as a recording (docs/formats.md): node events, messages, faults, client responses and any violation. It
+/// Writes a run as a recording (docs/layouts.md): node events, messages, faults, client responses and any violation. It
 /// draws no random numbers and schedules no events, so it does not change the run.
 /// </summary>
 internal sealed class RunRecorder : WorldObserver

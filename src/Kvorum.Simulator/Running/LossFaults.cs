@@ -73,7 +73,7 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
 
     /// <summary>
     /// Flips bits in log and snapshot files. It leaves the newest complete log write intact, because damage there looks
-    /// like a torn write, and cannot be detected if it occurs on every replica (docs/formats.md).
+    /// like a torn write, and cannot be detected if it occurs on every replica (docs/internals/formats.md).
     /// </summary>
     private void FlipBits(SimDisk disk, long flips, RandomSequence rng)
     {

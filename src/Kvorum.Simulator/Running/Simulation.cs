@@ -33,7 +33,7 @@ public static class Simulation
     public static SimResult Run(SimPlan plan, Action<string>? trace = null) =>
         new SimRun(plan, [], trace).Run();
 
-    /// <summary>Runs a plan and writes a recording for playback (docs/formats.md, Recordings).</summary>
+    /// <summary>Runs a plan and writes a recording for playback (docs/layouts.md, Recordings).</summary>
     /// <param name="title">The recording's display title.</param>
     /// <exception cref="IOException">The recording cannot be written.</exception>
     public static SimResult Record(SimPlan plan, Stream recording, string title)

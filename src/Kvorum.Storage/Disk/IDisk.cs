@@ -4,7 +4,7 @@ namespace Kvorum.Storage;
 /// <remarks>
 /// Paths are absolute. Every failure is an <see cref="IOException"/> that names the path. A failed sync is a
 /// <see cref="SyncFailedException"/> and must stop the node: the data may be lost, and a retry could falsely report
-/// success (docs/formats.md, "Durability").
+/// success (docs/internals/formats.md, "Durability").
 /// </remarks>
 public interface IDisk
 {

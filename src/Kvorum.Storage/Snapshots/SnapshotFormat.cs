@@ -8,7 +8,7 @@ namespace Kvorum.Storage;
 
 /// <summary>
 /// Encodes the header, chunks and footer of a snapshot file, and the metadata file of a transfer. The layouts are in
-/// docs/formats.md.
+/// docs/internals/formats.md.
 /// </summary>
 internal static class SnapshotFormat
 {

@@ -6,9 +6,9 @@ namespace Kvorum.Storage;
 
 /// <summary>
 /// The write-ahead log, which stores Raft's persistent state: the term, the vote and the entries. It consists of
-/// preallocated segment files with checksummed records (docs/formats.md). It sits between Raft, which does no I/O, and
-/// the disk: the node's log writer appends the writes that Raft requests, and calls <see cref="Sync"/> before it
-/// reports them as durable. At startup, <see cref="Open"/> recovers the state.
+/// preallocated segment files with checksummed records (docs/internals/formats.md). It sits between Raft, which does no
+/// I/O, and the disk: the node's log writer appends the writes that Raft requests, and calls <see cref="Sync"/> before
+/// it reports them as durable. At startup, <see cref="Open"/> recovers the state.
 /// </summary>
 /// <remarks>
 /// Append only buffers records. Sync writes the buffer, with one write and one fdatasync per segment. One thread calls
@@ -412,7 +412,7 @@ public sealed partial class Wal : IDisposable
     /// <summary>
     /// Ends the batch with a record of the current term and vote, even if they are unchanged. If an earlier record
     /// later becomes corrupt, the repair can tell from this copy that the corrupt record held no vote that is otherwise
-    /// unknown (docs/formats.md, "Mending").
+    /// unknown (docs/internals/formats.md, "Mending").
     /// </summary>
     private void RepeatHardStates()
     {

@@ -4,7 +4,9 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>The type of a record. The values are part of the disk format (docs/formats.md, "Record").</summary>
+/// <summary>
+/// The type of a record. The values are part of the disk format (docs/internals/formats.md, "Record").
+/// </summary>
 internal enum WalRecordType : byte
 {
     Entries = 1,

@@ -1,8 +1,8 @@
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Verifies one segment's records, and decides whether they stop at its true end or at corruption (docs/formats.md,
-/// "Opening").
+/// Verifies one segment's records, and decides whether they stop at its true end or at corruption
+/// (docs/internals/formats.md, "Opening").
 /// </summary>
 /// <param name="scan">The segment's scan, which is advanced over the intact records.</param>
 /// <param name="next">The header of the segment after this one; null when this is the newest.</param>

@@ -77,7 +77,7 @@ internal sealed class ProxiedConnection(Socket dialler, Func<ulong, TestLink?> l
         }
     }
 
-    /// <summary>Reads the raw bytes of the hello and the text that follows it (docs/formats.md).</summary>
+    /// <summary>Reads the raw bytes of the hello and the text that follows it (docs/internals/formats.md).</summary>
     private static async Task<byte[]> ReadHandshakeAsync(PipeReader input, CancellationToken stop)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);

@@ -83,7 +83,7 @@ internal sealed class SecuritySteps(
 
     private static string Plaintext(string address) => $"curl --silent telnet://{address}";
 
-    /// <summary>Succeeds if a member introduces itself to the hello of zeros in docs/formats.md.</summary>
+    /// <summary>Succeeds if a member introduces itself to the hello of zeros in docs/internals/formats.md.</summary>
     private static string Greet(string caller)
     {
         byte[] hello = [.. WithChecksum([.. "KVPH"u8, 2, .. new byte[67]]), .. WithChecksum([0, 0])];

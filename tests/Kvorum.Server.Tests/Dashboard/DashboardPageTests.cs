@@ -52,6 +52,7 @@ public sealed partial class DashboardPageTests
     [InlineData("samples/ShopJobs/README.md", "text/plain")]
     [InlineData("samples/ShopLedger/Ledger.cs", "text/plain")]
     [InlineData("samples/AspireShop/AppHost/AppHost.cs", "text/plain")]
+    [InlineData("docs/internals/formats.md", "application/problem+json")]
     [InlineData("docs/images/cluster-light.png", "application/problem+json")]
     public async Task The_manual_has_the_changelog_the_samples_and_the_chart_but_no_screenshot(string path, string type)
     {

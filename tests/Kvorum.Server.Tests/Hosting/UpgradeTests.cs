@@ -45,7 +45,7 @@ public sealed class UpgradeTests
     [Fact]
     public void The_rollback_target_of_each_cluster_version_is_the_first_release_on_the_formats_page()
     {
-        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "formats.md"));
+        var page = Repository.Read("docs/internals/formats.md");
         var releases = Regex.Matches(page, @"^\| (\d+(?:\.\d+)+) \| (?:1 to )?(\d+) \|", RegexOptions.Multiline);
 
         Assert.Equal(ReleasedBuild.All, releases.Select(row => row.Groups[1].Value));

@@ -4,7 +4,7 @@ namespace Kvorum.Storage.Tests;
 
 /// <summary>
 /// Bytes change, vanish or turn up elsewhere while the node is down. The log refuses, or it opens with what was there;
-/// only what was in the last batch, and not closed in order, may be cut (docs/formats.md, "Opening").
+/// only what was in the last batch, and not closed in order, may be cut (docs/internals/formats.md, "Opening").
 /// </summary>
 public sealed class WalDamageTests
 {

@@ -1,6 +1,6 @@
 namespace Kvorum.Tidy.Assemblies;
 
-/// <summary>What a project of src may know (docs/architecture.md, "Who may reference whom").</summary>
+/// <summary>What a project of src may know (docs/internals/architecture.md, "Who may reference whom").</summary>
 /// <param name="Name">The project.</param>
 /// <param name="Assembly">Its assembly.</param>
 /// <param name="Projects">Projects it may reference.</param>

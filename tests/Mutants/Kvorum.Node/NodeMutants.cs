@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 /// Seeded bugs of this project, one of which a build made with -p:Mutants=true can switch on, so that the simulator can
 /// prove it finds them.
 /// </summary>
-/// <remarks>The numbers are those of docs/simulator.md, "Mutants". They stay, whatever is added.</remarks>
+/// <remarks>The numbers are those of docs/internals/simulator.md, "Mutants". They stay, whatever is added.</remarks>
 internal static class NodeMutants
 {
     /// <summary>28: installs a snapshot while entries before it are still being applied (openraft).</summary>

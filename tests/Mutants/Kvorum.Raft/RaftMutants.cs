@@ -4,7 +4,7 @@ namespace Kvorum.Raft;
 /// Seeded bugs of this project, one of which a build made with -p:Mutants=true can switch on, so that the simulator can
 /// prove it finds them.
 /// </summary>
-/// <remarks>The numbers are those of docs/simulator.md, "Mutants". They stay, whatever is added.</remarks>
+/// <remarks>The numbers are those of docs/internals/simulator.md, "Mutants". They stay, whatever is added.</remarks>
 public static class RaftMutants
 {
     /// <summary>The number of the mutant that is switched on in this process; 0 for none.</summary>

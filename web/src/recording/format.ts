@@ -1,5 +1,5 @@
 // The recording: JSON lines, one event each, the same from a live cluster, in a file, and from the simulator.
-// docs/formats.md (Recordings) says what a line may hold. A reader skips fields and kinds that it does not know.
+// docs/layouts.md (Recordings) says what a line may hold. A reader skips fields and kinds that it does not know.
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'stopped' | 'mending';
 

@@ -9,7 +9,7 @@ namespace Kvorum.Server.Etcd.Snapshots;
 /// </summary>
 /// <remarks>
 /// etcd's database file is certain to contain every committed write only as long as the log is still in this initial
-/// state (docs/formats.md).
+/// state (docs/internals/formats.md).
 /// </remarks>
 /// <param name="Node">etcd's id of the member that owns the log.</param>
 internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<EtcdSnapshotMember> Members)

@@ -109,7 +109,7 @@ export interface Tour {
   steps: readonly Step[];
   /** The summary at the end. */
   lessons: readonly string[];
-  /** Such a tour exists only as two recordings: with the safeguard, and with this seeded bug of docs/simulator.md. */
+  /** Such a tour exists only as two recordings: with the safeguard, and with this seeded bug of docs/internals/simulator.md. */
   bug?: { mutant: number; safeguard: string };
   /** Makes the simulated leader send one entry per message. */
   sendsSingleEntries?: boolean;
