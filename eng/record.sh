@@ -81,7 +81,6 @@ record_api() {
     sed '/^#/d' "$unshipped" >> "${unshipped/Unshipped/Shipped}"
     echo '#nullable enable' > "$unshipped"
   done
-  KVORUM_REWRITE=1 dotnet test --project tests/Kvorum.Tidy --filter-class '*.PublicApiTests'
 }
 
 record_interface() {
@@ -105,4 +104,4 @@ record_api
 record_interface
 record_values
 dotnet test --project tests/Kvorum.System.Tests --no-build --filter-method '*.ReleasedDataTests.A_released_*'
-echo "Recorded $name. Use its new API in ReleasedProgram.txt, and commit."
+echo "Recorded $name. Commit the changes."

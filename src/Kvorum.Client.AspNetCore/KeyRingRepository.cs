@@ -9,12 +9,7 @@ namespace Kvorum.Client;
 /// The methods block, because Data Protection's repository interface is synchronous. Data Protection itself caches the
 /// key ring, and retries after a failure.
 /// </remarks>
-internal sealed class KeyRingRepository(KvorumClient client, string name)
-#if NET9_0_OR_GREATER
-    : IDeletableXmlRepository
-#else
-    : IXmlRepository
-#endif
+internal sealed class KeyRingRepository(KvorumClient client, string name) : IDeletableXmlRepository
 {
     private readonly Bytes _prefix = $"{name}/";
 
@@ -28,7 +23,6 @@ internal sealed class KeyRingRepository(KvorumClient client, string name)
         Task.Run(() => client.PutAsync($"{name}/{Guid.NewGuid():N}", xml)).GetAwaiter().GetResult();
     }
 
-#if NET9_0_OR_GREATER
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
     {
         ArgumentNullException.ThrowIfNull(chooseElements);
@@ -48,7 +42,6 @@ internal sealed class KeyRingRepository(KvorumClient client, string name)
             return false;
         }
     }
-#endif
 
     /// <summary>
     /// Parses a stored XML element, and throws if it is invalid. An invalid element must not be skipped: it may be the
@@ -85,10 +78,7 @@ internal sealed class KeyRingRepository(KvorumClient client, string name)
         return elements;
     }).GetAwaiter().GetResult();
 
-    private sealed record StoredElement(Bytes Key, XElement Element)
-#if NET9_0_OR_GREATER
-        : IDeletableElement
-#endif
+    private sealed record StoredElement(Bytes Key, XElement Element) : IDeletableElement
     {
         public int? DeletionOrder { get; set; }
     }

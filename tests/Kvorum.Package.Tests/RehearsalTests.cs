@@ -106,7 +106,7 @@ public sealed class RehearsalTests : IDisposable
         var manifest = await File.ReadAllTextAsync($"{package}/Kvorum.nuspec");
         Assert.Contains($"<projectUrl>{Address}</projectUrl>", manifest);
         Assert.Matches($"<repository type=\"git\" url=\"{Address}\" .*commit=\"{commit}\"", manifest);
-        Assert.Contains($"/owner/kvorum/{commit}/*", ReadSourceLink($"{package}/lib/net10.0/Kvorum.Raft.dll"));
+        Assert.Contains($"/owner/kvorum/{commit}/*", ReadSourceLink($"{package}/lib/net11.0/Kvorum.Raft.dll"));
     }
 
     private Task<string> RecordAsync(Version next) =>

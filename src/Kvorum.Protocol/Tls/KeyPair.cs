@@ -78,7 +78,7 @@ public static class KeyPair
             return certificate;
         }
 
-        var imported = new X509Certificate2(certificate.Export(X509ContentType.Pkcs12));
+        var imported = X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), password: null);
         Imported.Add(imported, null);
         return imported;
     }
