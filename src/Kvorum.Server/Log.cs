@@ -75,12 +75,6 @@ internal static partial class Log
     [LoggerMessage(2132, LogLevel.Warning, "Closed the connection with {Party}: {Reason}.")]
     public static partial void TrustEnded(this ILogger logger, string party, string reason);
 
-    [LoggerMessage(2101, LogLevel.Warning,
-        "This node moved to {PeerUrl} and could not update the membership: {Reason}. If it stays unreachable, run "
-        + "'kvorum member update {Node} --peer-url URL' on another member, or restart the others with the new "
-        + "--initial-cluster.")]
-    public static partial void PeerUrlNotUpdated(this ILogger logger, string peerUrl, string reason, string node);
-
     [LoggerMessage(2017, LogLevel.Warning, "Cannot publish this node's address to the cluster yet: {Reason}")]
     public static partial void AddressNotTold(this ILogger logger, string reason);
 

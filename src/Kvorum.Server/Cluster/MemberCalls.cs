@@ -48,7 +48,7 @@ internal sealed class MemberCalls : DelegatingHandler
             {
                 return await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
             }
-            catch (HttpRequestException) when (!cause.IsOfOldRelease)
+            catch (HttpRequestException)
             {
                 throw new HttpRequestException(cause.Message, cause);
             }

@@ -56,34 +56,19 @@ internal sealed class MembershipDiscovery(ServerOptions options, ServerTls tls, 
         }
     }
 
-    private static async Task<string> GetAsync(HttpClient http, string root, CancellationToken cancel)
-    {
-        using var response = await http.GetAsync(new Uri($"{root}/v1/members"), cancel).ConfigureAwait(false);
-        var responseText = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
-        var status = (int)response.StatusCode;
-        return response.IsSuccessStatusCode
-            ? responseText
-            : throw new FormatException(MemberClient.DetailOf(responseText, status)
-                + (status is 401 ? " A peer of release 0.2 needs --join-user and --join-password-file." : ""));
-    }
-
     private static string EndpointIn(string responseText) => JsonNode.Parse(responseText)?["members"]?.AsArray()
         .SelectMany(member => member?["clientUrls"] as JsonArray ?? []).FirstOrDefault()?.ToString() ?? "URL";
 
     private async Task<string> ReadMembersAsync(Uri peer, CancellationToken cancel)
     {
-        try
-        {
-            using var http = MemberClient.Create(MemberClient.NewPeerHandler((_, connecting) =>
-                PeerHttp.ConnectAsync(peer, tls.Peers, options.ClusterScope, _ => true, connecting)));
-            return await GetAsync(http, $"http://any{MemberDirectory.MemberDomain}", cancel).ConfigureAwait(false);
-        }
-        catch (HttpRequestException error) when (error.InnerException is PeerHttpException { ClientUrl: { } clientUrl })
-        {
-            // Releases 0.1 and 0.2 serve the membership only on the client port.
-            using var http = MemberClient.Create(MemberClient.NewHandler(tls), options.Auth);
-            return await GetAsync(http, clientUrl, cancel).ConfigureAwait(false);
-        }
+        using var http = MemberClient.Create(MemberClient.NewPeerHandler((_, connecting) =>
+            PeerHttp.ConnectAsync(peer, tls.Peers, options.ClusterScope, _ => true, connecting)));
+        var route = new Uri($"http://any{MemberDirectory.MemberDomain}/v1/members");
+        using var response = await http.GetAsync(route, cancel).ConfigureAwait(false);
+        var responseText = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
+        return response.IsSuccessStatusCode
+            ? responseText
+            : throw new FormatException(MemberClient.DetailOf(responseText, (int)response.StatusCode));
     }
 
     private MemberMetadata MetadataOf(string responseText, long asked)

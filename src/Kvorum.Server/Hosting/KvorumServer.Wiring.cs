@@ -217,11 +217,9 @@ public sealed partial class KvorumServer
     {
         var jobs = _context.Jobs;
         var gate = _context.Gate;
-        var urlUpdate = new PeerUrlUpdate(_context, () => Transport.HasOldPeer(), _logger);
         jobs.KeepsFailing += StopIfUnsafe;
         jobs.Start(Job.DashboardMetrics, new MetricsRecorder(_context, Sources).RunAsync);
         jobs.Start(Job.AuthMonitor, stop => gate.Monitor.RunAsync(jobs, stop));
-        jobs.Start(Job.PeerUrlUpdate, urlUpdate.RunAsync);
         jobs.Start(Job.AuditFlush, gate.Audit is { } audit ? audit.RunAsync : null);
         jobs.Start(Job.ScheduledBackup, backups is null ? null : backups.RunAsync);
         jobs.Start(Job.Mirror, mirror is null ? null : mirror.RunAsync);

@@ -29,7 +29,6 @@ internal enum Job
     Mirror,
     PeerDial,
     PeerReverseDial,
-    PeerUrlUpdate,
     RemovalWatch,
     ReplicaComparison,
     ScheduledBackup,

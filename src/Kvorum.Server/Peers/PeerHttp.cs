@@ -7,14 +7,8 @@ namespace Kvorum.Server;
 /// <summary>No HTTP connection to a peer port was established, so no request was sent.</summary>
 internal sealed class PeerHttpException(string message, Exception? inner = null) : Exception(message, inner)
 {
-    /// <summary>The peer runs release 0.1 or 0.2, which serve HTTP only on the client port.</summary>
-    public bool IsOfOldRelease { get; init; }
-
     /// <summary>A node responded, but not the intended one.</summary>
     public bool IsOtherNode { get; init; }
-
-    /// <summary>The client URL that a peer of an old release advertises.</summary>
-    public string? ClientUrl { get; init; }
 }
 
 /// <summary>HTTP/1.1 on a peer port, after a handshake that asks for it (docs/internals/formats.md).</summary>
@@ -105,7 +99,7 @@ internal static class PeerHttp
             throw new IOException(error);
         }
 
-        if (verdict is not (PeerVerdict.Http or PeerVerdict.Introduction))
+        if (verdict is not PeerVerdict.Http)
         {
             var reason = await PeerHandshake.ReadTextAsync(input, cancel).ConfigureAwait(false);
             throw new IOException($"{reason ?? "the reason was damaged"} (code {(byte)verdict}, {verdict})");
@@ -122,15 +116,6 @@ internal static class PeerHttp
         {
             var reason = refusal ?? $"another node responded: id {received.Hello.Node:x16}";
             throw new PeerHttpException($"{reason} ({MemberUrl.WithPort(url)})") { IsOtherNode = true };
-        }
-
-        if (verdict is PeerVerdict.Introduction)
-        {
-            throw new PeerHttpException("the peer runs release 0.1 or 0.2 and advertises no HTTP client URL")
-            {
-                IsOfOldRelease = true,
-                ClientUrl = PeerHandshake.HttpUrlsIn(received.ClientUrls).FirstOrDefault(),
-            };
         }
     }
 }

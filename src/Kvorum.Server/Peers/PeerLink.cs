@@ -68,12 +68,6 @@ internal sealed partial class PeerLink
     public bool IsRefusedAsStranger => _isRefusedAsStranger;
 
     /// <summary>
-    /// Whether the peer runs release 0.1 or 0.2. This is inferred from its last handshake response: those releases do
-    /// not announce support for reverse connections.
-    /// </summary>
-    public bool IsOfOldRelease { get; private set; }
-
-    /// <summary>
     /// The URL of the current outgoing connection; if there is none, the peer's URL in the cluster membership.
     /// </summary>
     public Uri? PeerUrl => _outgoing?.Url ?? _peer.PeerUrl;
@@ -268,13 +262,9 @@ internal sealed partial class PeerLink
                 .ConfigureAwait(false);
             await probe.DisposeAsync().ConfigureAwait(false);
         }
-        catch (Exception e) when (e is PeerHttpException { IsOfOldRelease: false } or OperationCanceledException)
+        catch (Exception e) when (e is PeerHttpException or OperationCanceledException)
         {
             return;
-        }
-        catch (PeerHttpException)
-        {
-            // The probe was rejected by a peer that runs an old release. It did respond, so the new URL works.
         }
 
         dialled.Dispose();
@@ -346,7 +336,6 @@ internal sealed partial class PeerLink
             }
 
             RememberClientUrls(received.ClientUrls);
-            IsOfOldRelease = !received.IsReverse;
             return new PeerOutgoing(socket, stream, url) { OffersReverse = received.IsReverse };
         }
         catch (PeerRefusedException refusal)

@@ -93,9 +93,6 @@ internal sealed class PeerTransport : ITransport
     /// <summary>Returns the peer's URL; null if it is unknown.</summary>
     public Uri? PeerUrlOf(ulong peer) => _links.TryGetValue(peer, out var link) ? link.PeerUrl : null;
 
-    /// <summary>Whether any peer runs release 0.1 or 0.2, which sends only on connections that it dials.</summary>
-    public bool HasOldPeer() => _links.Values.Any(link => link.IsOfOldRelease);
-
     /// <summary>
     /// Returns the names of the peers that reject this node as a non-member, if they are a majority of the peers and no
     /// link is up; otherwise an empty list. The result can be transient, because peers may not yet know of a new

@@ -6,8 +6,8 @@ namespace Kvorum.Server;
 internal static class EtcdPaths
 {
     /// <summary>
-    /// The query string that marks a request from one Kvorum node to another. The JSON gateway serves such a request
-    /// even when it is disabled. The query string grants no permission, and earlier releases ignore it.
+    /// The query string that marks a request of the dashboard. The JSON gateway serves such a request even when it is
+    /// disabled. The query string grants no permission.
     /// </summary>
     public const string OwnQuery = "?kvorum";
 

@@ -1,7 +1,4 @@
-using System.Net;
-using System.Net.Sockets;
 using System.Text.Json.Nodes;
-using Kvorum.Node;
 using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Security;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -51,27 +48,6 @@ public sealed class SecureJoinTests
         Assert.Contains("\"n1\"", await member.GetStringAsync(new Uri($"{first}/"), Cancel), StringComparison.Ordinal);
         Assert.Contains(
             "kvorum_", await member.GetStringAsync(new Uri($"{first}/metrics"), Cancel), StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public async Task A_peer_of_an_old_release_is_asked_at_its_client_url_as_the_join_user()
-    {
-        await using var cluster = await StartAsync();
-        await using var second = new TestCluster(2);
-        var options = second.Options(2);
-        var peerUrl = MemberUrl.WithPort(options.ListenPeerUrls[0]);
-        await cluster.OkAsync(Root, "POST /v1/members", new { name = "n2", peerUrl });
-        using var old = new TcpListener(IPAddress.Loopback, second.PeerPort(1));
-        old.Start();
-
-        var starting = second.StartAsync(
-            options with { IsExistingCluster = true, Auth = new AuthOptions { JoinPassword = PasswordOf("root") } });
-        using var asking = await old.AcceptTcpClientAsync(Cancel);
-        var clientUrl = MemberUrl.WithPort(cluster.Nodes.Url(1, ""));
-        var speaker = PeerWire.EncodeSpeaker(new PeerHello(1, 1, 0, 1, 0), clientUrl);
-        await asking.GetStream().WriteAsync(PeerWire.EncodeResponse(PeerVerdict.Introduction, speaker), Cancel);
-
-        Assert.Equal(cluster.Nodes.Servers[0].Node.Status.ClusterId, (await starting).Node.Status.ClusterId);
     }
 
     [Fact]
