@@ -86,7 +86,7 @@ internal sealed class LocalNode : IDisposable
 
     /// <summary>Whether the node exited because it was removed from the cluster.</summary>
     public bool WasRemoved => Exited.IsCompleted
-        && LogTail.Any(line => line.Contains(MembershipMonitor.RemovedText, StringComparison.Ordinal));
+        && LogTail.Any(line => line.Contains(RemovalDetector.RemovedText, StringComparison.Ordinal));
 
     /// <summary>
     /// Creates a cluster's nodes without starting them. The result contains the initial members. It also contains each

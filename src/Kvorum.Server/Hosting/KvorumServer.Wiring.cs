@@ -102,13 +102,10 @@ public sealed partial class KvorumServer
         var backups = BackupSchedule.Of(context, logger);
         var archiver = Archiver.Of(context, () => host.Node, logger);
         var watch = new MembershipMonitor(
-            context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time)
-        {
-            Tls = tls.Peers,
-        };
-        watch.Follow(host.Node);
-        jobs.Start(Job.RemovalWatch, stop => watch.FollowAsync(exchange.Removal.Task, context.Gate, stop));
-        var identity = new IdentityMonitor(context, metadata, exchange, tls.Peers, watch.End);
+            context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), tls.Peers, logger, time);
+        watch.Addresses.Follow(host.Node);
+        jobs.Start(Job.RemovalWatch, stop => watch.Removal.FollowAsync(exchange.Removal.Task, context.Gate, stop));
+        var identity = new IdentityMonitor(context, metadata, exchange, tls.Peers, watch.Removal.End);
         identity.Start(jobs);
         var loss = mayLackData ? new LostData(context, archiver?.Store) : null;
         var sources = NewSources(options, host, tls, mirror, backups, archiver, identity, loss);

@@ -75,10 +75,10 @@ public sealed partial class KvorumServer : IAsyncDisposable
     /// Completes with an explanatory message when this node is removed from its cluster, when its cluster has been
     /// replaced by another, or when the same member runs elsewhere. The server keeps running until the caller stops it.
     /// </summary>
-    public Task<string> Removed => _watch.Removed;
+    public Task<string> Removed => _watch.Removal.Removed;
 
-    /// <inheritdoc cref="MembershipMonitor.IsPeerUrlPublished"/>
-    internal bool IsPeerUrlPublished => _watch.IsPeerUrlPublished;
+    /// <inheritdoc cref="AddressPublisher.IsPeerUrlPublished"/>
+    internal bool IsPeerUrlPublished => _watch.Addresses.IsPeerUrlPublished;
 
     /// <summary>Stops accepting requests, transfers leadership, and closes all ports and files.</summary>
     public Task StopAsync()

@@ -6,7 +6,7 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// Renames a member that is started on its data directory with a different --name, as etcd does. The node keeps its id,
-/// and <see cref="MembershipMonitor"/> publishes the new name.
+/// and <see cref="AddressPublisher"/> publishes the new name.
 /// </summary>
 internal static class Renaming
 {

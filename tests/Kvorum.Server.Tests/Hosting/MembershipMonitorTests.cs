@@ -23,7 +23,8 @@ public sealed class MembershipMonitorTests
     {
         var (time, node, isRemoved) = (new TestClock { HoldsTimers = true }, new FakeKvorum(), false);
         var watch = new MembershipMonitor(
-            node, Options, () => isRemoved && source is "a peer" ? ["n2"] : [], NullLogger.Instance, time);
+            node, Options, () => isRemoved && source is "a peer" ? ["n2"] : [], LiveCredentials.None,
+            NullLogger.Instance, time);
         var running = watch.RunAsync(TestContext.Current.CancellationToken);
         var wake = await time.NextTimerAsync(Interval);
         bool[] episode = [false, .. Enumerable.Repeat(true, harmlessLooks)];
@@ -34,13 +35,13 @@ public sealed class MembershipMonitorTests
             time.Advance(Interval);
             wake();
             wake = await time.NextTimerAsync(Interval);
-            Assert.False(watch.Removed.IsCompleted);
+            Assert.False(watch.Removal.Removed.IsCompleted);
         }
 
         time.Advance(Interval);
         wake();
         await running.WaitAsync(Wait.Usual, TestContext.Current.CancellationToken);
-        Assert.Contains(MembershipMonitor.RemovedText, await watch.Removed, StringComparison.Ordinal);
+        Assert.Contains(RemovalDetector.RemovedText, await watch.Removal.Removed, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -79,6 +80,36 @@ public sealed class MembershipMonitorTests
         Assert.Equal([OwnUrl], published);
     }
 
+    /// <summary>A leader's heartbeat can arrive before the entries that the node has missed.</summary>
+    [Fact]
+    public async Task A_url_that_is_listed_before_the_node_is_warm_does_not_count_as_published()
+    {
+        var published = await PublishedUrlsAsync(
+            succeeds: true, Listing(OwnUrl) with { IsWarm = false }, Listing(OperatorsUrl), Listing(OwnUrl));
+
+        Assert.Equal([OwnUrl], published);
+    }
+
+    [Fact]
+    public async Task A_member_that_restarts_at_its_former_url_replaces_the_unused_one()
+    {
+        await using var cluster = new TestCluster(nodes: 3);
+        await cluster.StartAllAsync();
+        var (first, third) = (cluster.Servers[0], cluster.Servers[2]);
+        await cluster.LeadAsync(first.Node);
+        var own = third.Node.Status.Members.Single(member => member.Node == third.Node.Status.Node).Address!; // Listed.
+        await third.StopAsync();
+        var unused = own with { PeerUrl = $"http://127.0.0.1:{Peers.TestNode.FreePorts(1)[1]}" };
+        await first.Node.ChangeMembersAsync(
+            new(MemberChangeKind.Update, own.Node, unused), isDryRun: false, Wait.Usual,
+            TestContext.Current.CancellationToken);
+
+        await cluster.StartAsync(cluster.Options(3));
+
+        await Wait.UntilAsync("the former URL", Wait.Usual, () =>
+            first.Node.Status.Members.Any(one => one.Address?.PeerUrl == own.PeerUrl));
+    }
+
     /// <summary>One message can bring both the commit of the node's entry and the operator's entry.</summary>
     [Fact]
     public async Task An_operators_url_stays_if_it_follows_the_nodes_own_at_once()
@@ -113,7 +144,8 @@ public sealed class MembershipMonitorTests
             return succeeds ? new(null, [], [], 2, 1) : throw new OutcomeUnknownException("the leader changed");
         };
         using var stop = new CancellationTokenSource();
-        var running = new MembershipMonitor(node, Options, () => [], NullLogger.Instance, time).RunAsync(stop.Token);
+        var running = new MembershipMonitor(node, Options, () => [], LiveCredentials.None, NullLogger.Instance, time)
+            .RunAsync(stop.Token);
         var wake = await time.NextTimerAsync(Interval);
         foreach (var status in statuses)
         {

@@ -32,7 +32,7 @@ internal static class Probes
             return;
         }
 
-        // The first case is that of MembershipMonitor: most other members say that this node is not one of them.
+        // The first case is that of RemovalDetector: most other members say that this node is not one of them.
         var denials = refusals.Count(one => one.From == node && one.Verdict is PeerVerdict.NotAMember);
         if ((2 * denials > own.Members.Count - 1 && process.Links == 0)
             || (world.Setup.IsOld(node) && verdicts.Contains(IdentityVerdict.WaitForMembers)))
