@@ -18,13 +18,13 @@ internal sealed class CacheBreaker(KvorumClient client, Bytes probeKey)
     private Outage? _outage;
 
     /// <exception cref="KvorumUnavailableException">The cluster is known to be down; nothing was sent.</exception>
-    public async Task<T> RunAsync<T>(Func<Task<T>> call, CancellationToken cancel)
+    public async Task<T> RunAsync<T>(Func<Task<T>> call, CancellationToken cancellationToken)
     {
         if (Volatile.Read(ref _outage) is { } known)
         {
             var ended = known.Ended.Task;
-            await ended.WaitAsync(Grace, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            cancel.ThrowIfCancellationRequested();
+            await ended.WaitAsync(Grace, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
             if (!ended.IsCompleted)
             {
                 throw new KvorumUnavailableException(

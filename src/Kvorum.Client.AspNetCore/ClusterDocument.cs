@@ -4,7 +4,7 @@ namespace Kvorum.Client;
 internal sealed class ClusterDocument(KvorumClientOptions options, string key, bool isOptional)
     : ClusterConfiguration(options, key, isOptional)
 {
-    private readonly object _taking = new();
+    private readonly Lock _taking = new();
 
     /// <summary>The revision that was examined last, and the token that fires if a restore invalidates it.</summary>
     private (long Revision, CancellationToken Replaced) _examined;
@@ -16,7 +16,7 @@ internal sealed class ClusterDocument(KvorumClientOptions options, string key, b
 
     protected override async Task<bool> ReadAsync(bool isRequired)
     {
-        var page = await Client.ListAsync(KeyRange.Of(Source), cancel: Stop).ConfigureAwait(false);
+        var page = await Client.ListAsync(KeyRange.Of(Source), cancellationToken: Stop).ConfigureAwait(false);
         var found = page.Items is [var only] ? only : null;
         if (isRequired && ProblemOf(found) is { } problem)
         {
@@ -46,7 +46,7 @@ internal sealed class ClusterDocument(KvorumClientOptions options, string key, b
     /// </summary>
     private async Task<bool> WatchAsync()
     {
-        var page = await Client.ListAsync(KeyRange.Of(Source), cancel: Stop).ConfigureAwait(false);
+        var page = await Client.ListAsync(KeyRange.Of(Source), cancellationToken: Stop).ConfigureAwait(false);
         var watch = Client.Watch(
             KeyRange.Of(Source), new WatchOptions { FromRevision = page.Revision + 1, SurvivesCompaction = true });
         ApplyAndNotify(page.Items is [var only] ? only : null, page.Revision);

@@ -28,11 +28,11 @@ internal sealed class ClusterHealth(KvorumClient client, TimeSpan? timeout) : IH
         }
     }
 
-    private async Task<IReadOnlyList<string>> ProblemsAsync(CancellationToken cancel)
+    private async Task<IReadOnlyList<string>> ProblemsAsync(CancellationToken cancellationToken)
     {
         try
         {
-            return await client.ListProblemsAsync(_options, cancel).ConfigureAwait(false);
+            return await client.ListProblemsAsync(_options, cancellationToken).ConfigureAwait(false);
         }
         catch (KvorumRefusedException e) when (e.Reason is "PermissionDenied")
         {

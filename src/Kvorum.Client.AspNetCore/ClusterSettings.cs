@@ -7,7 +7,7 @@ namespace Kvorum.Client;
 internal sealed class ClusterSettings(KvorumClientOptions options, string prefix, bool isOptional)
     : ClusterConfiguration(options, $"{prefix}/", isOptional)
 {
-    private readonly object _taking = new();
+    private readonly Lock _taking = new();
     private DistributedDictionary<Setting>? _settings;
     private bool _isMissing;
     private (string Key, string Problem)[] _mistakes = [];
@@ -29,7 +29,7 @@ internal sealed class ClusterSettings(KvorumClientOptions options, string prefix
     protected override async Task FollowAsync()
     {
         var settings = _settings ??= await RetryAsync(OpenAsync).ConfigureAwait(false);
-        await using var changes = settings.Changes(cancel: Stop).GetAsyncEnumerator();
+        await using var changes = settings.Changes(cancellationToken: Stop).GetAsyncEnumerator();
         var next = changes.MoveNextAsync(); // Subscribe first, so that no change is missed.
         ApplyAndNotify(settings);
         while (await next.ConfigureAwait(false))

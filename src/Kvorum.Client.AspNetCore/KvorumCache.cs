@@ -119,10 +119,11 @@ internal sealed class KvorumCache(
     /// Whether to throw if the sliding expiration cannot be renewed. Reads pass false, so that the failure is only
     /// logged and the value is still returned.
     /// </param>
-    private async Task<CacheValue?> FindAsync(string key, bool mustRenew, CancellationToken cancel)
+    private async Task<CacheValue?> FindAsync(string key, bool mustRenew, CancellationToken cancellationToken)
     {
         var at = KeyOf(key);
-        var found = await _breaker.RunAsync(() => client.GetAsync(at, options: null, cancel), cancel)
+        var found = await _breaker.RunAsync(
+            () => client.GetAsync(at, options: null, cancellationToken), cancellationToken)
             .ConfigureAwait(false);
         if (found is null)
         {
@@ -142,7 +143,7 @@ internal sealed class KvorumCache(
 
         if (stored.Sliding > TimeSpan.Zero && IsRenewalDue(found.LeaseId, stored.Sliding / RenewalsPerLife))
         {
-            await RenewAsync(at, found.LeaseId, mustRenew, cancel).ConfigureAwait(false);
+            await RenewAsync(at, found.LeaseId, mustRenew, cancellationToken).ConfigureAwait(false);
         }
 
         return stored;
@@ -151,7 +152,7 @@ internal sealed class KvorumCache(
     private bool IsRenewalDue(long lease, TimeSpan interval) =>
         !_renewedAt.TryGetValue(lease, out var at) || time.GetElapsedTime(at) >= interval;
 
-    private async Task RenewAsync(Bytes key, long lease, bool mustRenew, CancellationToken cancel)
+    private async Task RenewAsync(Bytes key, long lease, bool mustRenew, CancellationToken cancellationToken)
     {
         if (_renewedAt.Count >= RenewalsMax)
         {
@@ -161,7 +162,7 @@ internal sealed class KvorumCache(
         var asked = time.GetTimestamp();
         try
         {
-            await client.RenewLeaseAsync(lease, options: null, cancel).ConfigureAwait(false);
+            await client.RenewLeaseAsync(lease, options: null, cancellationToken).ConfigureAwait(false);
             _renewedAt[lease] = asked;
         }
         catch (KvorumClientException e) when (!mustRenew)

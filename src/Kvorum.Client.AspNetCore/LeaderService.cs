@@ -136,7 +136,8 @@ internal sealed class LeaderService(
         var noChange = new Transaction().If(Condition.Missing(prefix)).Then(Step.Delete(prefix));
         try
         {
-            await provider.GetRequiredService<KvorumClient>().CommitAsync(noChange, cancel: stop).ConfigureAwait(false);
+            await provider.GetRequiredService<KvorumClient>().CommitAsync(noChange, cancellationToken: stop)
+                .ConfigureAwait(false);
         }
         catch (KvorumRefusedException e) when (e.Reason is "Unauthenticated" or "PermissionDenied")
         {

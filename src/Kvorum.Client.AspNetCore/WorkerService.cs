@@ -18,7 +18,7 @@ internal sealed class WorkerService<T, THandler>(
     private volatile bool _canConstruct;
 
     /// <returns>Why the worker cannot work; null if it can.</returns>
-    public async Task<string?> FindProblemAsync(CancellationToken cancel)
+    public async Task<string?> FindProblemAsync(CancellationToken cancellationToken)
     {
         if (ExecuteTask is not { IsCompleted: false })
         {
@@ -28,7 +28,8 @@ internal sealed class WorkerService<T, THandler>(
         try
         {
             // A take waits through an outage without failing, so only a read of its own shows one.
-            await provider.GetRequiredService<KvorumClient>().GetAsync($"{name}/items/", cancel).ConfigureAwait(false);
+            await provider.GetRequiredService<KvorumClient>().GetAsync($"{name}/items/", cancellationToken)
+                .ConfigureAwait(false);
 
             // Construct a handler here, because an idle worker shows neither that this fails nor that it works again.
             if (!_canConstruct)
@@ -52,10 +53,10 @@ internal sealed class WorkerService<T, THandler>(
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
         process(_queue, HandleAsync, stoppingToken);
 
-    private async Task HandleAsync(TakenItem<T> item, CancellationToken cancel)
+    private async Task HandleAsync(TakenItem<T> item, CancellationToken cancellationToken)
     {
         await using var scope = provider.CreateAsyncScope();
-        await Construct(scope.ServiceProvider).HandleAsync(item, cancel).ConfigureAwait(false);
+        await Construct(scope.ServiceProvider).HandleAsync(item, cancellationToken).ConfigureAwait(false);
     }
 
     private THandler Construct(IServiceProvider scope)

@@ -11,10 +11,11 @@ public sealed partial class KvorumClient
 
     /// <summary>Lists the members of the cluster.</summary>
     public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(
-        CallOptions? options = null, CancellationToken cancel = default)
+        CallOptions? options = null, CancellationToken cancellationToken = default)
     {
         var response = await _invoker.ReadAsync(
-            EtcdMethods.MemberList, new V3.MemberListRequest { Linearizable = true }, options?.Timeout, cancel)
+            EtcdMethods.MemberList, new V3.MemberListRequest { Linearizable = true }, options?.Timeout,
+            cancellationToken)
             .ConfigureAwait(false);
         return [.. response.Members.Select(member => new ClusterMember(
             member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], member.IsLearner))];
@@ -23,28 +24,29 @@ public sealed partial class KvorumClient
     /// <summary>Changes the URL at which peers reach a member. The change lasts until that member restarts.</summary>
     /// <exception cref="KvorumRefusedException">There is no such member, or the URL is invalid or taken.</exception>
     public Task UpdateMemberAsync(
-        ulong id, Uri peerUrl, CallOptions? options = null, CancellationToken cancel = default)
+        ulong id, Uri peerUrl, CallOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(peerUrl);
         var url = $"{peerUrl.Scheme}://{peerUrl.Host}:{peerUrl.Port}";
         var request = new V3.MemberUpdateRequest { ID = id, PeerURLs = { url } };
-        return _invoker.RepeatableAsync(EtcdMethods.MemberUpdate, request, options?.Timeout, cancel);
+        return _invoker.RepeatableAsync(EtcdMethods.MemberUpdate, request, options?.Timeout, cancellationToken);
     }
 
     /// <summary>The active alarms of all members.</summary>
     public async Task<IReadOnlyList<ClusterAlarm>> ListAlarmsAsync(
-        CallOptions? options = null, CancellationToken cancel = default)
+        CallOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var response = await _invoker.ReadAsync(EtcdMethods.Alarm, new V3.AlarmRequest(), options?.Timeout, cancel)
+        var response = await _invoker.ReadAsync(
+            EtcdMethods.Alarm, new V3.AlarmRequest(), options?.Timeout, cancellationToken)
             .ConfigureAwait(false);
         return [.. response.Alarms.Select(alarm => new ClusterAlarm(alarm.MemberID, (ClusterAlarmKind)alarm.Alarm))];
     }
 
     /// <summary>Clears all alarms and returns them. A member still above its quota raises its alarm again.</summary>
     public async Task<IReadOnlyList<ClusterAlarm>> DisarmAlarmsAsync(
-        CallOptions? options = null, CancellationToken cancel = default)
+        CallOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var alarms = await ListAlarmsAsync(options, cancel).ConfigureAwait(false);
+        var alarms = await ListAlarmsAsync(options, cancellationToken).ConfigureAwait(false);
         foreach (var alarm in alarms)
         {
             var request = new V3.AlarmRequest
@@ -53,7 +55,8 @@ public sealed partial class KvorumClient
                 MemberID = alarm.MemberId,
                 Alarm = (V3.AlarmType)alarm.Kind,
             };
-            await _invoker.RepeatableAsync(EtcdMethods.Alarm, request, options?.Timeout, cancel).ConfigureAwait(false);
+            await _invoker.RepeatableAsync(EtcdMethods.Alarm, request, options?.Timeout, cancellationToken)
+                .ConfigureAwait(false);
         }
 
         return alarms;
@@ -64,9 +67,10 @@ public sealed partial class KvorumClient
     /// </summary>
     /// <returns>An empty list if the node reports none.</returns>
     public async Task<IReadOnlyList<string>> ListProblemsAsync(
-        CallOptions? options = null, CancellationToken cancel = default)
+        CallOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var status = await _invoker.ReadAsync(EtcdMethods.Status, new V3.StatusRequest(), options?.Timeout, cancel)
+        var status = await _invoker.ReadAsync(
+            EtcdMethods.Status, new V3.StatusRequest(), options?.Timeout, cancellationToken)
             .ConfigureAwait(false);
         return [.. status.Errors.Select(error => error.Trim())];
     }
@@ -82,17 +86,18 @@ public sealed partial class KvorumClient
     /// <exception cref="InvalidDataException">The received data is corrupt.</exception>
     /// <exception cref="IOException"><paramref name="output"/> cannot be written.</exception>
     public Task<long> SaveSnapshotAsync(
-        Stream output, IProgress<SnapshotProgress>? progress = null, CancellationToken cancel = default) =>
-        DownloadSnapshotAsync(output, isLocal: false, progress, cancel);
+        Stream output, IProgress<SnapshotProgress>? progress = null, CancellationToken cancellationToken = default) =>
+        DownloadSnapshotAsync(output, isLocal: false, progress, cancellationToken);
 
     /// <inheritdoc cref="SaveSnapshotAsync"/>
     /// <param name="isLocal">Whether to accept a node's own state, which may lack acknowledged writes.</param>
     internal async Task<long> DownloadSnapshotAsync(
-        Stream output, bool isLocal, IProgress<SnapshotProgress>? progress, CancellationToken cancel)
+        Stream output, bool isLocal, IProgress<SnapshotProgress>? progress, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(output);
-        var endpoints = await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
-        var first = await SilenceProbe.ChooseAsync(endpoints, 0, isGrpc: true, _options.Timeout, _options.Time, cancel)
+        var endpoints = await _invoker.Pool.EndpointsAsync(cancellationToken).ConfigureAwait(false);
+        var first = await SilenceProbe.ChooseAsync(
+            endpoints, 0, isGrpc: true, _options.Timeout, _options.Time, cancellationToken)
             .ConfigureAwait(false);
         var problems = new List<string>();
         var causes = FailureCauses.None;
@@ -108,20 +113,21 @@ public sealed partial class KvorumClient
                 // must be possible without one. Only an etcd server insists on a token.
                 token = renewals == 0 && _invoker.Login.Basic is { } basic
                     ? basic
-                    : await _invoker.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
-                await (isLocal ? Task.CompletedTask : CatchUpEtcdAsync(endpoint, token, cancel)).ConfigureAwait(false);
+                    : await _invoker.Login.TokenAsync(endpoint, cancellationToken).ConfigureAwait(false);
+                await (isLocal ? Task.CompletedTask : CatchUpEtcdAsync(endpoint, token, cancellationToken))
+                    .ConfigureAwait(false);
                 using var response = await endpoint.OpenAsync(
-                    EtcdMethods.Snapshot.Path, body, token, cancel,
+                    EtcdMethods.Snapshot.Path, body, token, cancellationToken,
                     isLocal ? (KvorumMetadata.LocalSnapshot, "true") : null).ConfigureAwait(false);
                 causes |= Endpoint.CausesOf(response);
-                var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
+                var stream = await response.Content.ReadAsStreamAsync(cancellationToken).ConfigureAwait(false);
                 var reader = new MessageReader<V3.SnapshotResponse>(response, stream, EtcdMethods.Snapshot.Parser);
                 var omitsHistory = response.Headers.Contains(KvorumMetadata.OmitsHistory);
                 return await CopyAsync(reader, output, update =>
                 {
                     done = update.BytesDone;
                     progress?.Report(update with { OmitsHistory = omitsHistory });
-                }, cancel).ConfigureAwait(false);
+                }, cancellationToken).ConfigureAwait(false);
             }
             catch (CopyFailedException e)
             {
@@ -150,7 +156,7 @@ public sealed partial class KvorumClient
                         $"The snapshot transfer failed after {done} bytes. {problems[^1]}", e);
                 }
             }
-            catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
+            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
             {
                 var limit = _options.ConnectTimeout ?? _options.PingInterval;
                 problems.Add($"{endpoint.Name}: no connection within {limit.TotalSeconds:0.0} s.");
@@ -162,28 +168,29 @@ public sealed partial class KvorumClient
     }
 
     /// <summary>Calls the HTTP API with failover.</summary>
-    internal Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel) =>
-        _invoker.SendAsync(request, cancel);
+    internal Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancellationToken) =>
+        _invoker.SendAsync(request, cancellationToken);
 
     /// <summary>Calls the HTTP API of one node, once. The node need not be among the endpoints.</summary>
     internal Task<Attempt<RestResponse>> SendToAsync(
-        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel) =>
-        _invoker.Pool.At(node).SendAsync(request, PasswordFor(node), limit, cancel);
+        Uri node, RestRequest request, TimeSpan limit, CancellationToken cancellationToken) =>
+        _invoker.Pool.At(node).SendAsync(request, PasswordFor(node), limit, cancellationToken);
 
     /// <summary>
     /// Gets the hash of one node's keys. It uses gRPC, because the JSON gateway cannot authenticate by certificate.
     /// </summary>
     internal Task<Attempt<V3.HashKVResponse>> HashAtAsync(
-        Uri node, long revision, TimeSpan limit, CancellationToken cancel) => _invoker.Pool.At(node).CallUnaryAsync(
+        Uri node, long revision, TimeSpan limit, CancellationToken cancellationToken) =>
+        _invoker.Pool.At(node).CallUnaryAsync(
         EtcdMethods.HashKv, MessageBody.Frame(new V3.HashKVRequest { Revision = revision }), stamp: null,
-        PasswordFor(node), limit, _ => { }, cancel);
+        PasswordFor(node), limit, _ => { }, cancellationToken);
 
     private string? PasswordFor(Uri node) => _options.SafeAmong([node]) is [] ? null : _invoker.Login.Basic;
 
     /// <summary>Makes a linearizable read if the server is etcd, whose snapshots hold only its own state.</summary>
-    private static async Task CatchUpEtcdAsync(Endpoint endpoint, string? token, CancellationToken cancel)
+    private static async Task CatchUpEtcdAsync(Endpoint endpoint, string? token, CancellationToken cancellationToken)
     {
-        await endpoint.IdentifyAsync(cancel).ConfigureAwait(false);
+        await endpoint.IdentifyAsync(cancellationToken).ConfigureAwait(false);
         if (!endpoint.IsEtcd)
         {
             return;
@@ -191,11 +198,11 @@ public sealed partial class KvorumClient
 
         var request = new V3.RangeRequest { Key = Messages.ToPb(KeyRange.All.From), CountOnly = true };
         using var body = new ByteArrayContent(MessageBody.Frame(request));
-        using var response = await endpoint.OpenAsync(EtcdMethods.Range.Path, body, token, cancel)
+        using var response = await endpoint.OpenAsync(EtcdMethods.Range.Path, body, token, cancellationToken)
             .ConfigureAwait(false);
-        var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
+        var stream = await response.Content.ReadAsStreamAsync(cancellationToken).ConfigureAwait(false);
         var reader = new MessageReader<V3.RangeResponse>(response, stream, EtcdMethods.Range.Parser);
-        if (await reader.ReadAsync(cancel).ConfigureAwait(false) is null)
+        if (await reader.ReadAsync(cancellationToken).ConfigureAwait(false) is null)
         {
             var (code, detail) = reader.Status();
             throw new GrpcException(
@@ -208,14 +215,14 @@ public sealed partial class KvorumClient
 
     private static async Task<long> CopyAsync(
         MessageReader<V3.SnapshotResponse> reader, Stream output, Action<SnapshotProgress> onProgress,
-        CancellationToken cancel)
+        CancellationToken cancellationToken)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var done = 0L;
         var total = 0L;
         var revision = 0L;
         V3.SnapshotResponse? last = null; // The last message contains only the checksum.
-        while (await reader.ReadAsync(cancel).ConfigureAwait(false) is { } part)
+        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false) is { } part)
         {
             if (last is not null)
             {
@@ -226,7 +233,7 @@ public sealed partial class KvorumClient
             revision = part.Header?.Revision ?? 0;
             try
             {
-                await output.WriteAsync(part.Blob.Memory, cancel).ConfigureAwait(false);
+                await output.WriteAsync(part.Blob.Memory, cancellationToken).ConfigureAwait(false);
             }
             catch (IOException e)
             {

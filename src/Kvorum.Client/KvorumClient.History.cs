@@ -18,15 +18,15 @@ public sealed partial class KvorumClient
     /// The starting revision is compacted, or the cluster was restored or replaced between two reads.
     /// </exception>
     public async IAsyncEnumerable<KeyValue> ReadHistoryAsync(
-        Bytes key, ReadOptions? options = null, [EnumeratorCancellation] CancellationToken cancel = default)
+        Bytes key, ReadOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         options ??= new ReadOptions();
-        var version = await GetAsync(key, options, cancel).ConfigureAwait(false);
+        var version = await GetAsync(key, options, cancellationToken).ConfigureAwait(false);
         var replaced = ClusterReplaced;
         while (version is not null)
         {
             yield return version;
-            version = await PreviousAsync(version, options, cancel).ConfigureAwait(false);
+            version = await PreviousAsync(version, options, cancellationToken).ConfigureAwait(false);
             if (replaced.IsCancellationRequested)
             {
                 throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
@@ -35,12 +35,14 @@ public sealed partial class KvorumClient
     }
 
     /// <returns>Null if this version created the key, or the one before it is compacted.</returns>
-    private async Task<KeyValue?> PreviousAsync(KeyValue version, ReadOptions options, CancellationToken cancel)
+    private async Task<KeyValue?> PreviousAsync(
+        KeyValue version, ReadOptions options, CancellationToken cancellationToken)
     {
         try
         {
             var before = options with { AtRevision = version.ModRevision - 1 };
-            return version.Version > 1 ? await GetAsync(version.Key, before, cancel).ConfigureAwait(false) : null;
+            return version.Version > 1 ? await GetAsync(
+                version.Key, before, cancellationToken).ConfigureAwait(false) : null;
         }
         catch (KvorumCompactedException)
         {

@@ -20,16 +20,17 @@ public sealed partial class KvorumClient
     /// election timeouts.
     /// </param>
     /// <param name="options">With <see cref="LeaseOptions"/>, disposing the client can also revoke the lease.</param>
-    public Task<Lease> GrantLeaseAsync(TimeSpan ttl, CallOptions? options = null, CancellationToken cancel = default) =>
-        _leases.GrantRenewedAsync(ttl, options, cancel);
+    public Task<Lease> GrantLeaseAsync(
+        TimeSpan ttl, CallOptions? options = null, CancellationToken cancellationToken = default) =>
+        _leases.GrantRenewedAsync(ttl, options, cancellationToken);
 
     /// <summary>
     /// Grants a lease that the client does not renew, so its keys expire after <paramref name="ttl"/>.
     /// </summary>
     /// <returns>The lease's id.</returns>
     public Task<long> GrantFixedLeaseAsync(
-        TimeSpan ttl, CallOptions? options = null, CancellationToken cancel = default) =>
-        _leases.GrantFixedAsync(ClientLeases.DrawId(), ttl, options, cancel);
+        TimeSpan ttl, CallOptions? options = null, CancellationToken cancellationToken = default) =>
+        _leases.GrantFixedAsync(ClientLeases.DrawId(), ttl, options, cancellationToken);
 
     /// <summary>Renews any lease once, including one that another client granted.</summary>
     /// <returns>
@@ -37,10 +38,10 @@ public sealed partial class KvorumClient
     /// it reports the remaining time instead.
     /// </returns>
     public async Task<TimeSpan?> RenewLeaseAsync(
-        long id, CallOptions? options = null, CancellationToken cancel = default)
+        long id, CallOptions? options = null, CancellationToken cancellationToken = default)
     {
         var response = await _invoker.RepeatableAsync(
-            EtcdMethods.LeaseKeepAlive, new V3.LeaseKeepAliveRequest { ID = id }, options?.Timeout, cancel)
+            EtcdMethods.LeaseKeepAlive, new V3.LeaseKeepAliveRequest { ID = id }, options?.Timeout, cancellationToken)
             .ConfigureAwait(false);
         return response.TTL > 0 ? TimeSpan.FromSeconds(response.TTL) : null;
     }
@@ -48,12 +49,12 @@ public sealed partial class KvorumClient
     /// <summary>Revokes a lease and deletes its keys.</summary>
     /// <returns>Whether the lease existed.</returns>
     public async Task<bool> RevokeLeaseAsync(
-        long id, CallOptions? options = null, CancellationToken cancel = default)
+        long id, CallOptions? options = null, CancellationToken cancellationToken = default)
     {
         try
         {
             await _invoker.RepeatableAsync(
-                EtcdMethods.LeaseRevoke, new V3.LeaseRevokeRequest { ID = id }, options?.Timeout, cancel)
+                EtcdMethods.LeaseRevoke, new V3.LeaseRevokeRequest { ID = id }, options?.Timeout, cancellationToken)
                 .ConfigureAwait(false);
             return true;
         }
@@ -66,10 +67,11 @@ public sealed partial class KvorumClient
     /// <summary>Reads a lease's time to live and keys.</summary>
     /// <returns>Null if the lease does not exist.</returns>
     public async Task<LeaseState?> FindLeaseAsync(
-        long id, CallOptions? options = null, CancellationToken cancel = default)
+        long id, CallOptions? options = null, CancellationToken cancellationToken = default)
     {
         var request = new V3.LeaseTimeToLiveRequest { ID = id, Keys = true };
-        var response = await _invoker.ReadAsync(EtcdMethods.LeaseTimeToLive, request, options?.Timeout, cancel)
+        var response = await _invoker.ReadAsync(
+            EtcdMethods.LeaseTimeToLive, request, options?.Timeout, cancellationToken)
             .ConfigureAwait(false);
         return response.TTL < 0 ? null : new LeaseState(
             id, TimeSpan.FromSeconds(response.GrantedTTL), TimeSpan.FromSeconds(response.TTL),
@@ -78,10 +80,11 @@ public sealed partial class KvorumClient
 
     /// <summary>Lists the ids of all leases in ascending order.</summary>
     public async Task<IReadOnlyList<long>> ListLeasesAsync(
-        CallOptions? options = null, CancellationToken cancel = default)
+        CallOptions? options = null, CancellationToken cancellationToken = default)
     {
         var response = await _invoker.ReadAsync(
-            EtcdMethods.LeaseLeases, new V3.LeaseLeasesRequest(), options?.Timeout, cancel).ConfigureAwait(false);
+            EtcdMethods.LeaseLeases, new V3.LeaseLeasesRequest(), options?.Timeout,
+            cancellationToken).ConfigureAwait(false);
         return [.. response.Leases.Select(lease => lease.ID).Order()];
     }
 
@@ -101,16 +104,16 @@ public sealed partial class KvorumClient
     /// Revokes a key's former lease if a client created it for <see cref="PutOptions.Ttl"/>. Otherwise the unused lease
     /// would occupy the cluster's memory until it expires.
     /// </summary>
-    internal async Task RevokeDetachedLeaseAsync(Bytes key, long leaseId, CancellationToken cancel)
+    internal async Task RevokeDetachedLeaseAsync(Bytes key, long leaseId, CancellationToken cancellationToken)
     {
         if (KeyLease.NeedsRevoke(key, leaseId))
         {
-            await _leases.RevokeAsync(leaseId).WaitAsync(cancel).ConfigureAwait(false);
+            await _leases.RevokeAsync(leaseId).WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
     private async Task<long> PutForAsync(
-        Bytes key, Bytes value, TimeSpan ttl, CallOptions options, CancellationToken cancel)
+        Bytes key, Bytes value, TimeSpan ttl, CallOptions options, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
         var lackedAt = Volatile.Read(ref _lackedTtlAt);
@@ -123,7 +126,7 @@ public sealed partial class KvorumClient
             try
             {
                 var method = EtcdMethods.PutFor((long)Math.Ceiling(ttl.TotalSeconds));
-                var response = await _invoker.WriteAsync(method, request, options.Timeout, cancel)
+                var response = await _invoker.WriteAsync(method, request, options.Timeout, cancellationToken)
                     .ConfigureAwait(false);
                 return response.Header.Revision;
             }
@@ -133,28 +136,29 @@ public sealed partial class KvorumClient
             }
         }
 
-        return await GrantAndPutAsync(key, value, ttl, options, cancel).ConfigureAwait(false);
+        return await GrantAndPutAsync(key, value, ttl, options, cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<long> GrantAndPutAsync(
-        Bytes key, Bytes value, TimeSpan ttl, CallOptions options, CancellationToken cancel)
+        Bytes key, Bytes value, TimeSpan ttl, CallOptions options, CancellationToken cancellationToken)
     {
-        var lease = await _leases.GrantFixedAsync(KeyLease.Draw(key), ttl, options, cancel).ConfigureAwait(false);
+        var lease = await _leases.GrantFixedAsync(KeyLease.Draw(key), ttl, options, cancellationToken)
+            .ConfigureAwait(false);
         var before = Step.List(KeyRange.Of(key), new ListOptions { IsKeysOnly = true });
         var put = new Transaction().Then(before, Step.Put(key, value, lease));
         try
         {
-            var done = await CommitAsync(put, options, cancel).ConfigureAwait(false);
+            var done = await CommitAsync(put, options, cancellationToken).ConfigureAwait(false);
 
             // Get the key's previous lease from the result of the first step. That result may be missing if the
             // transaction was retried, and then no lease is revoked.
             var left = done.Steps is [{ Item: { } old }, ..] ? old.LeaseId : 0;
-            await RevokeDetachedLeaseAsync(key, left, cancel).ConfigureAwait(false);
+            await RevokeDetachedLeaseAsync(key, left, cancellationToken).ConfigureAwait(false);
             return done.Revision;
         }
         catch (KvorumRefusedException)
         {
-            await _leases.RevokeAsync(lease).WaitAsync(cancel).ConfigureAwait(false);
+            await _leases.RevokeAsync(lease).WaitAsync(cancellationToken).ConfigureAwait(false);
             throw;
         }
     }

@@ -6,10 +6,10 @@ namespace Kvorum.Client;
 public sealed partial class KvorumClient
 {
     /// <summary>The cluster's id and its newest revision, confirmed by a quorum.</summary>
-    internal async Task<(ulong Cluster, long Revision)> ReadPositionAsync(CancellationToken cancel)
+    internal async Task<(ulong Cluster, long Revision)> ReadPositionAsync(CancellationToken cancellationToken)
     {
         var request = new V3.RangeRequest { Key = Messages.ToPb(KeyRange.All.From), CountOnly = true };
-        var response = await _invoker.ReadAsync(EtcdMethods.Range, request, timeout: null, cancel)
+        var response = await _invoker.ReadAsync(EtcdMethods.Range, request, timeout: null, cancellationToken)
             .ConfigureAwait(false);
         return (response.Header.ClusterId, response.Header.Revision);
     }
@@ -18,10 +18,11 @@ public sealed partial class KvorumClient
     /// Reads a lease's granted and remaining TTL, in seconds. This works even if the TTL has run out but the lease has
     /// not been revoked yet. The granted TTL is 0 if the lease does not exist.
     /// </summary>
-    internal async Task<(long Granted, long Remaining)> ReadLeaseSecondsAsync(long id, CancellationToken cancel)
+    internal async Task<(long Granted, long Remaining)> ReadLeaseSecondsAsync(
+        long id, CancellationToken cancellationToken)
     {
         var response = await _invoker.ReadAsync(
-            EtcdMethods.LeaseTimeToLive, new V3.LeaseTimeToLiveRequest { ID = id }, timeout: null, cancel)
+            EtcdMethods.LeaseTimeToLive, new V3.LeaseTimeToLiveRequest { ID = id }, timeout: null, cancellationToken)
             .ConfigureAwait(false);
         return (response.GrantedTTL, response.TTL);
     }

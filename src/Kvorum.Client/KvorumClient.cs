@@ -99,18 +99,20 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
 
     /// <summary>Reads a key.</summary>
     /// <returns>Null if the key does not exist.</returns>
-    public async Task<KeyValue?> GetAsync(Bytes key, ReadOptions? options = null, CancellationToken cancel = default)
+    public async Task<KeyValue?> GetAsync(
+        Bytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var response = await RangeAsync(Messages.ToPb(KeyRange.Of(Required(key)), options), options, cancel)
+        var response = await RangeAsync(Messages.ToPb(KeyRange.Of(Required(key)), options), options, cancellationToken)
             .ConfigureAwait(false);
         return response.Kvs.Count > 0 ? Messages.FromPb(response.Kvs[0]) : null;
     }
 
     /// <summary>Reads a range of keys at one revision, as many as fit in one response.</summary>
     public async Task<KeyPage> ListAsync(
-        KeyRange range, ListOptions? options = null, CancellationToken cancel = default)
+        KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var response = await RangeAsync(Messages.ToPb(range, options), options, cancel).ConfigureAwait(false);
+        var response = await RangeAsync(Messages.ToPb(range, options), options, cancellationToken)
+            .ConfigureAwait(false);
         return Messages.FromPb(response, options?.AtRevision ?? response.Header.Revision);
     }
 
@@ -119,7 +121,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     /// </summary>
     /// <exception cref="KvorumCompactedException">The revision was compacted during the scan; start again.</exception>
     public async IAsyncEnumerable<KeyValue> ScanAsync(
-        KeyRange range, ReadOptions? options = null, [EnumeratorCancellation] CancellationToken cancel = default)
+        KeyRange range, ReadOptions? options = null,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         var page = new ListOptions
         {
@@ -128,7 +131,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             AtRevision = options?.AtRevision,
             SkipsCount = true,
         };
-        await foreach (var found in PagesAsync(range, page, cancel).ConfigureAwait(false))
+        await foreach (var found in PagesAsync(range, page, cancellationToken).ConfigureAwait(false))
         {
             foreach (var item in found.Items)
             {
@@ -139,22 +142,22 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
 
     /// <summary>Counts the keys of a range.</summary>
     public async Task<long> CountAsync(
-        KeyRange range, ReadOptions? options = null, CancellationToken cancel = default)
+        KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         var request = Messages.ToPb(range, options);
         request.CountOnly = true;
-        return (await RangeAsync(request, options, cancel).ConfigureAwait(false)).Count;
+        return (await RangeAsync(request, options, cancellationToken).ConfigureAwait(false)).Count;
     }
 
     /// <summary>Writes a key. Completes when a majority of the nodes has it on disk.</summary>
     /// <returns>The revision of the write.</returns>
     public async Task<long> PutAsync(
-        Bytes key, Bytes value, PutOptions? options = null, CancellationToken cancel = default)
+        Bytes key, Bytes value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
         if (options is { Ttl: { } ttl })
         {
             return options.LeaseId == 0
-                ? await PutForAsync(Required(key), value, ttl, options, cancel).ConfigureAwait(false)
+                ? await PutForAsync(Required(key), value, ttl, options, cancellationToken).ConfigureAwait(false)
                 : throw new ArgumentException("PutOptions: expected a lease or a time to live, found both.");
         }
 
@@ -166,48 +169,50 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             Lease = options?.LeaseId ?? 0,
             IgnoreLease = keepsLease,
         };
-        var response = await _invoker.WriteAsync(EtcdMethods.Put, request, options?.Timeout, cancel)
+        var response = await _invoker.WriteAsync(EtcdMethods.Put, request, options?.Timeout, cancellationToken)
             .ConfigureAwait(false);
         return response.Header.Revision;
     }
 
     /// <summary>Deletes a key. Completes when a majority of the nodes has the deletion on disk.</summary>
     /// <returns>Whether the key existed.</returns>
-    public async Task<bool> DeleteAsync(Bytes key, CallOptions? options = null, CancellationToken cancel = default) =>
-        await DeleteAsync(KeyRange.Of(Required(key)), options, cancel).ConfigureAwait(false) > 0;
+    public async Task<bool> DeleteAsync(
+        Bytes key, CallOptions? options = null, CancellationToken cancellationToken = default) =>
+        await DeleteAsync(KeyRange.Of(Required(key)), options, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <summary>Atomically deletes a range of keys.</summary>
     /// <returns>The number of keys deleted.</returns>
     public async Task<long> DeleteAsync(
-        KeyRange range, CallOptions? options = null, CancellationToken cancel = default)
+        KeyRange range, CallOptions? options = null, CancellationToken cancellationToken = default)
     {
         var request = new V3.DeleteRangeRequest
         {
             Key = Messages.ToPb(Required(range.From)),
             RangeEnd = Messages.ToPb(range.End),
         };
-        var response = await _invoker.WriteAsync(EtcdMethods.DeleteRange, request, options?.Timeout, cancel)
+        var response = await _invoker.WriteAsync(EtcdMethods.DeleteRange, request, options?.Timeout, cancellationToken)
             .ConfigureAwait(false);
         return response.Deleted;
     }
 
     /// <summary>Runs a transaction atomically, at one revision.</summary>
     public async Task<TransactionResult> CommitAsync(
-        Transaction transaction, CallOptions? options = null, CancellationToken cancel = default)
+        Transaction transaction, CallOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         var response = transaction.IsReadOnly
-            ? _invoker.ReadAsync(EtcdMethods.Txn, transaction.Message, options?.Timeout, cancel)
-            : _invoker.WriteAsync(EtcdMethods.Txn, transaction.Message, options?.Timeout, cancel);
+            ? _invoker.ReadAsync(EtcdMethods.Txn, transaction.Message, options?.Timeout, cancellationToken)
+            : _invoker.WriteAsync(EtcdMethods.Txn, transaction.Message, options?.Timeout, cancellationToken);
         return TransactionResult.FromPb(await response.ConfigureAwait(false));
     }
 
     /// <summary>Discards the history before a revision. Current values are kept.</summary>
     /// <exception cref="KvorumCompactedException">The revision is already compacted.</exception>
-    public Task CompactAsync(long revision, CallOptions? options = null, CancellationToken cancel = default) =>
+    public Task CompactAsync(
+        long revision, CallOptions? options = null, CancellationToken cancellationToken = default) =>
         _invoker.WriteAsync(
             EtcdMethods.Compact, new V3.CompactionRequest { Revision = revision, Physical = true }, options?.Timeout,
-            cancel);
+            cancellationToken);
 
     /// <summary>
     /// Reports that the application is stopping without waiting for its work. The queue items that a later disposal
@@ -249,7 +254,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     /// delivering anything, all remaining pages are read with unary RPCs.
     /// </summary>
     internal async IAsyncEnumerable<KeyPage> PagesAsync(
-        KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken cancel)
+        KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var left = options.Limit ?? long.MaxValue;
         var replaced = CancellationToken.None;
@@ -260,13 +265,14 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             // Request the page without the total key count. A node has a lower response size limit for the pages of a
             // scan, but applies it only to requests that skip the count.
             var uncounted = options with { Limit = Math.Min(left, keysMax), SkipsCount = true };
-            var page = await ListAsync(range, uncounted, cancel).ConfigureAwait(false);
+            var page = await ListAsync(range, uncounted, cancellationToken).ConfigureAwait(false);
             var needsCount = page.HasMore && !options.SkipsCount;
             var consistency = ReadConsistency.AtLeast(page.Revision);
             options = uncounted with { AtRevision = page.Revision, Consistency = consistency, Limit = options.Limit };
             if (needsCount)
             {
-                var count = await CountAsync(range, options with { Limit = null }, cancel).ConfigureAwait(false);
+                var count = await CountAsync(range, options with { Limit = null }, cancellationToken)
+                    .ConfigureAwait(false);
                 page = page with { Count = count };
             }
 
@@ -285,12 +291,13 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             // Before streaming the remaining keys, make a cheap read to check that the cluster was not replaced while
             // the caller was processing the page. The stream itself would reveal that too late, because only its last
             // message has a header with the cluster id.
-            await CountAsync(KeyRange.Of(range.From), options, cancel).ConfigureAwait(false);
+            await CountAsync(KeyRange.Of(range.From), options, cancellationToken).ConfigureAwait(false);
             RequireSameCluster();
             mayStream = false;
             var request = Messages.ToPb(range, options with { Limit = options.Limit is null ? null : left });
             await foreach (var chunk in RangeStream.ReadAsync(
-                _invoker, request, options.Timeout ?? _options.Timeout, options.OnData, cancel).ConfigureAwait(false))
+                _invoker, request, options.Timeout ?? _options.Timeout, options.OnData,
+                cancellationToken).ConfigureAwait(false))
             {
                 mayStream = true;
                 chunk.More = chunk.More || chunk.Header is null;
@@ -332,12 +339,13 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         key.IsEmpty ? throw new ArgumentException("Key: expected at least one byte, found none.") : key;
 
     private async Task<V3.RangeResponse> RangeAsync(
-        V3.RangeRequest request, ReadOptions? options, CancellationToken cancel)
+        V3.RangeRequest request, ReadOptions? options, CancellationToken cancellationToken)
     {
         var method = options is ListOptions { SkipsCount: true } ? EtcdMethods.UncountedRange : EtcdMethods.Range;
         try
         {
-            var response = await _invoker.ReadAsync(method, request, options?.Timeout, cancel, options?.OnData)
+            var response = await _invoker.ReadAsync(
+                method, request, options?.Timeout, cancellationToken, options?.OnData)
                 .ConfigureAwait(false);
             if (response.Header.Revision >= (options?.Consistency.RevisionMin ?? 0))
             {
@@ -351,7 +359,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
 
         // The node is behind the required revision. Retry as a linearizable read, which sees every acknowledged write.
         request.Serializable = false;
-        var newest = await _invoker.ReadAsync(method, request, options?.Timeout, cancel, options?.OnData)
+        var newest = await _invoker.ReadAsync(method, request, options?.Timeout, cancellationToken, options?.OnData)
             .ConfigureAwait(false);
         return newest.Header.Revision >= (options?.Consistency.RevisionMin ?? 0)
             ? newest

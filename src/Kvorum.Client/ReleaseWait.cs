@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Kvorum.Client;
 
 /// <summary>
 /// The second that a host's work gets to release its locks after the host's stop has timed out. Kvorum's hosting
 /// packages share one instance per host, so that their waits do not add up. Thread-safe.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ReleaseWait(TimeProvider time)
+internal sealed class ReleaseWait(TimeProvider time)
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);

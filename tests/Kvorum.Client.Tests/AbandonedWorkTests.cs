@@ -39,7 +39,7 @@ public sealed class AbandonedWorkTests(ClusterFixture nodes)
         var before = await _client.ListLeasesAsync();
         link.DropResponses();
 
-        var granting = client.GrantLeaseAsync(Hour, cancel: cancel.Token);
+        var granting = client.GrantLeaseAsync(Hour, cancellationToken: cancel.Token);
         await Wait.UntilAsync("the lease", Wait.Usual, HasNewLeaseAsync);
         await cancel.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => granting);

@@ -8,7 +8,7 @@ public sealed class ConnectionStringTests
     [Theory]
     [InlineData("http://a:1,b:2")]
     [InlineData("Endpoints=a:1, b:2;")]
-    [InlineData("\uFEFF ENDPOINTS = a:1,b:2 \r\n")]
+    [InlineData(" ENDPOINTS = a:1,b:2 \r\n")]
     [InlineData("\"Endpoints=a:1,b:2;Tls=False\"")]
     [InlineData("'a:1,b:2'")]
     [InlineData("a:1,b:2;\r\nUser=;Password=")]

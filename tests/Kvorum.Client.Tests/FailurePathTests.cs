@@ -79,10 +79,10 @@ public sealed class FailurePathTests(ClusterFixture nodes)
 
         Task[] waits =
         [
-            away.GetAsync("k", cancel: cancel),
-            away.PutAsync("k", "v", cancel: cancel),
+            away.GetAsync("k", cancellationToken: cancel),
+            away.PutAsync("k", "v", cancellationToken: cancel),
             DrainAsync(away.Watch(KeyRange.Of("k")), cancel),
-            DistributedDictionary<int>.OpenAsync(away, "d", cancel: cancel),
+            DistributedDictionary<int>.OpenAsync(away, "d", cancellationToken: cancel),
             DrainAsync(_client.Watch(KeyRange.Of("token/key")), cancel),
             DrainAsync(dictionary.Changes(), cancel),
             DrainAsync(new DistributedList<int>(_client, "token/list").FollowAsync(after: null), cancel),

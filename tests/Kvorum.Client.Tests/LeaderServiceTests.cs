@@ -114,7 +114,7 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
             (_, _) => throw new KvorumOutcomeUnknownException("On purpose."),
             async (leadership, stop) =>
             {
-                await _client.DeleteAsync(leadership.Key, cancel: CancellationToken.None);
+                await _client.DeleteAsync(leadership.Key, cancellationToken: CancellationToken.None);
                 await Task.Delay(Timeout.Infinite, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 throw new InvalidOperationException("On purpose.");
             },
@@ -243,7 +243,7 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
     {
         protected override async Task ExecuteAsync(CancellationToken stoppingToken)
         {
-            await leadership.PutAsync(key, $"{leadership.Token}", cancel: stoppingToken);
+            await leadership.PutAsync(key, $"{leadership.Token}", cancellationToken: stoppingToken);
             throw new InvalidOperationException("The job fails on purpose.");
         }
     }

@@ -53,7 +53,7 @@ public sealed class RestFailoverTests
             Timeout = TimeSpan.FromSeconds(5),
         });
 
-        var error = await Assert.ThrowsAsync<KvorumUnavailableException>(() => client.GetAsync("k", cancel: cancel));
+        var error = await Assert.ThrowsAsync<KvorumUnavailableException>(() => client.GetAsync("k", cancel));
 
         Assert.Equal(FailureCauses.NotANode, error.Causes);
     }

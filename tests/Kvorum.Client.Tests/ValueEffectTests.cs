@@ -112,15 +112,9 @@ public sealed partial class ValueEffectTests
     }
 
     [Fact]
-    public void A_marked_field_is_found_under_any_name_in_metadata_without_members()
+    public void A_marked_field_is_found_under_any_name()
     {
-        // Such is the generated metadata of .NET 8.
-        var options = new JsonSerializerOptions
-        {
-            PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower,
-            TypeInfoResolver = new DefaultJsonTypeInfoResolver().WithAddedModifier(
-                type => type.Properties.ToList().ForEach(property => property.AttributeProvider = null)),
-        };
+        var options = new JsonSerializerOptions { PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower };
 
         Assert.Equal("""{"user_name":"a"}""", Json(new Keys { UserName = "a", ApiKey = "b", Token = "c" }, options));
     }

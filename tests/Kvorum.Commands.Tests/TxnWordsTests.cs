@@ -92,15 +92,15 @@ public sealed class TxnWordsTests
             var compares = string.Concat(words.Index().Where(one => one.Item[0] == '"')
                 .Select(one => $"value( {KeyOf(one.Item, one.Index)}) = {one.Item}\n"));
             var plan = TxnCommand.Read(Encoding.UTF8.GetBytes($"{compares}\n{puts}\n\n"));
-            await node.Client.DeleteAsync(KeyRange.All, cancel: Cancel);
+            await node.Client.DeleteAsync(KeyRange.All, cancellationToken: Cancel);
 
             await RunEtcdctlAsync($"\n{puts}\n\n");
 
             Assert.Equal(
                 plan.Then.OrderBy(step => step.Key).Select(step => (step.Key, step.Value)),
-                (await node.Client.ListAsync(KeyRange.All, cancel: Cancel)).Items.Select(one => (one.Key, one.Value)));
+                (await node.Client.ListAsync(KeyRange.All, Cancel)).Items.Select(one => (one.Key, one.Value)));
             await RunEtcdctlAsync($"{compares}\nget k\n\n\n");
-            Assert.True((await node.Client.CommitAsync(plan.ToTransaction(), cancel: Cancel)).Succeeded);
+            Assert.True((await node.Client.CommitAsync(plan.ToTransaction(), cancellationToken: Cancel)).Succeeded);
         }
 
         async Task RunEtcdctlAsync(string input)

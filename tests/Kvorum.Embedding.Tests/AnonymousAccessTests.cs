@@ -59,7 +59,7 @@ public sealed class AnonymousAccessTests : IDisposable
         app.MapKvorum();
         await programs.StartAsync(1, app);
         var client = await programs.FinalizedClientAsync(1);
-        await client.PutAsync("x", "secret", cancel: Until.Cancel);
+        await client.PutAsync("x", "secret", cancellationToken: Until.Cancel);
         var server = app.Services.GetRequiredKeyedService<EmbeddedNode>("").Server!; // The host has started it.
         var site = app.Urls.Single();
 

@@ -35,7 +35,7 @@ public sealed class EmbeddedUpkeepTests
 
         await Assert.ThrowsAsync<KvorumCompactedException>(
             () => client.GetAsync("one", new() { AtRevision = first }, Cancel));
-        Assert.Empty(await client.ListAlarmsAsync(cancel: Cancel));
+        Assert.Empty(await client.ListAlarmsAsync(cancellationToken: Cancel));
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class EmbeddedUpkeepTests
         await Until.TrueAsync("the alarm ends", async () => await AlarmsAsync() == 0);
         await client.PutAsync("again", Value, Patient, Cancel);
 
-        async Task<int> AlarmsAsync() => (await client.ListAlarmsAsync(cancel: Cancel)).Count;
+        async Task<int> AlarmsAsync() => (await client.ListAlarmsAsync(cancellationToken: Cancel)).Count;
     }
 
     [Theory]
@@ -72,13 +72,13 @@ public sealed class EmbeddedUpkeepTests
         foreach (var batch in Enumerable.Range(0, 5_000).Chunk(125))
         {
             var puts = batch.Select(i => Step.Put($"a/{i % 2}/{i:D4}", i == 0 ? Value : "v"u8.ToArray()));
-            await client.CommitAsync(new Transaction().Then([.. puts]), cancel: Cancel);
+            await client.CommitAsync(new Transaction().Then([.. puts]), cancellationToken: Cancel);
         }
 
         await client.DeleteAsync("a/1/0001", Patient, Cancel);
         await client.Quotas.SetPrefixAsync("a/", new() { Keys = 4_999 }, Cancel);
 
-        var usage = await client.Quotas.GetUsageAsync("a/", cancel: Cancel);
+        var usage = await client.Quotas.GetUsageAsync("a/", cancellationToken: Cancel);
         Assert.Equal(new("a/", (4_999 * 9) - 1 + Value.Length, 4_999, new() { Keys = 4_999 }), usage.Total);
         Assert.Equal(["a/0/ 2500", "a/1/ 2499"], usage.Largest.Select(one => $"{one.Prefix} {one.Keys}"));
         Assert.Equal([usage.Total], (await client.Quotas.ListAsync(Cancel)).Prefixes);

@@ -28,10 +28,10 @@ public sealed class InProcessClientTests
         var leader = await programs.LeaderAsync();
         int[] followers = [.. programs.Running.Where(program => program != leader)];
         var (first, second) = (programs.Client(followers[0]), programs.Client(followers[1]));
-        await using var written = await DistributedDictionary<int>.OpenAsync(first, "stock", cancel: Cancel);
-        await using var seen = await DistributedDictionary<int>.OpenAsync(second, "stock", cancel: Cancel);
+        await using var written = await DistributedDictionary<int>.OpenAsync(first, "stock", cancellationToken: Cancel);
+        await using var seen = await DistributedDictionary<int>.OpenAsync(second, "stock", cancellationToken: Cancel);
 
-        await written.SetAsync("tea", 7, cancel: Cancel);
+        await written.SetAsync("tea", 7, cancellationToken: Cancel);
         await Until.TrueAsync("the change arrives", () => seen.TryGetValue("tea", out var count) && count == 7);
         await using var held = await new DistributedLock(first, "job", TimeSpan.FromSeconds(3)).AcquireAsync(Cancel);
         Assert.Null(await new DistributedLock(second, "job").TryAcquireAsync(TimeSpan.Zero, Cancel));
@@ -44,7 +44,7 @@ public sealed class InProcessClientTests
 
         await programs.StartAsync(leader);
         await programs.App(followers[0]).Services.WaitForKvorumAsync(cancel: Cancel);
-        Assert.Equal("7", (await first.GetAsync("stock/tea", cancel: Cancel))?.Text);
+        Assert.Equal("7", (await first.GetAsync("stock/tea", cancellationToken: Cancel))?.Text);
     }
 
     [Fact]
@@ -63,11 +63,11 @@ public sealed class InProcessClientTests
         Assert.Equal("red", app.Configuration["colour"]);
         await programs.StartAsync(1, app);
 
-        Assert.Equal(1, await client.CountAsync(KeyRange.Prefix(KvorumDataProtection.DefaultName), cancel: Cancel));
+        Assert.Equal(1, await client.CountAsync(KeyRange.Prefix(KvorumDataProtection.DefaultName), Cancel));
         var cache = app.Services.GetRequiredService<IDistributedCache>();
         await cache.SetStringAsync("page", "cached", Cancel);
         Assert.Equal("cached", await cache.GetStringAsync("page", Cancel));
-        await client.PutAsync("shop/colour", "blue", cancel: Cancel);
+        await client.PutAsync("shop/colour", "blue", cancellationToken: Cancel);
         await Until.TrueAsync("the setting changes", () => app.Configuration["colour"] == "blue");
     }
 
@@ -173,12 +173,12 @@ public sealed class InProcessClientTests
         using var client = new KvorumClient(app.Services.GetKvorumClientOptions() with { Timeout = Until.Patience });
         var value = RandomNumberGenerator.GetBytes((32 << 20) - 100);
 
-        await client.PutAsync("large", value, cancel: Cancel);
+        await client.PutAsync("large", value, cancellationToken: Cancel);
 
-        var stored = await client.GetAsync("large", cancel: Cancel);
+        var stored = await client.GetAsync("large", cancellationToken: Cancel);
         Assert.True(stored?.Value.Span.SequenceEqual(value));
-        Assert.Empty(await client.ListAlarmsAsync(cancel: Cancel));
-        Assert.Equal("p1", Assert.Single(await client.ListMembersAsync(cancel: Cancel)).Name);
+        Assert.Empty(await client.ListAlarmsAsync(cancellationToken: Cancel));
+        Assert.Equal("p1", Assert.Single(await client.ListMembersAsync(cancellationToken: Cancel)).Name);
     }
 
     [Fact]
@@ -195,10 +195,10 @@ public sealed class InProcessClientTests
         await own.Auth.EnableAsync(Cancel);
         await own.Auth.AddUserAsync("guest", "guest", Cancel);
 
-        await own.PutAsync("colour", "red", cancel: Cancel);
+        await own.PutAsync("colour", "red", cancellationToken: Cancel);
 
         using var guest = new KvorumClient(options with { User = "guest", Password = "guest" });
-        var denied = await Assert.ThrowsAsync<KvorumRefusedException>(() => guest.GetAsync("colour", cancel: Cancel));
+        var denied = await Assert.ThrowsAsync<KvorumRefusedException>(() => guest.GetAsync("colour", Cancel));
         Assert.Equal("PermissionDenied", denied.Reason);
         using var http = new HttpClient { DefaultRequestHeaders = { Host = options.Endpoints[0].Host } };
         using var outside = await http.GetAsync(new Uri($"{app.Urls.First()}/kvorum/v1/kv/colour"), Cancel);
@@ -226,7 +226,7 @@ public sealed class InProcessClientTests
         using var refused = await http.GetAsync(new Uri($"{app.Urls.First()}/kvorum/v1/leader"), Cancel);
         Assert.Equal(429, (int)refused.StatusCode);
         Assert.Contains("0 of 0 requests", await refused.Content.ReadAsStringAsync(Cancel), StringComparison.Ordinal);
-        Assert.Null(await own.GetAsync("colour", cancel: Cancel));
+        Assert.Null(await own.GetAsync("colour", cancellationToken: Cancel));
     }
 
     [Theory]
@@ -269,7 +269,7 @@ public sealed class InProcessClientTests
         await programs.StartAsync(1, builder.Build());
         var services = programs.App(1).Services;
 
-        await services.GetRequiredKeyedService<KvorumClient>("orders").PutAsync("a", "b", cancel: Cancel);
+        await services.GetRequiredKeyedService<KvorumClient>("orders").PutAsync("a", "b", cancellationToken: Cancel);
 
         Assert.Null(services.GetService<KvorumClient>());
         Assert.Equal(
@@ -282,7 +282,7 @@ public sealed class InProcessClientTests
         await using var cluster = await KvorumTestCluster.StartAsync(nodes: 1, cancel: Cancel);
         var node = cluster.Nodes[0];
         using var client = new KvorumClient(node.ClientOptions);
-        await using var stock = await DistributedDictionary<int>.OpenAsync(client, "stock", cancel: Cancel);
+        await using var stock = await DistributedDictionary<int>.OpenAsync(client, "stock", cancellationToken: Cancel);
 
         await cluster.KillAsync(node);
         await Assert.ThrowsAsync<KvorumUnavailableException>(() => client.CountAsync(
@@ -306,7 +306,7 @@ public sealed class InProcessClientTests
             {
                 try
                 {
-                    return await client.GetAsync("last", cancel: cancellationToken) is null;
+                    return await client.GetAsync("last", cancellationToken) is null;
                 }
                 catch (KvorumUnavailableException)
                 {
@@ -318,8 +318,8 @@ public sealed class InProcessClientTests
 
         public async Task StopAsync(CancellationToken cancellationToken)
         {
-            await using var seen = await DistributedDictionary<int>.OpenAsync(client, "end", cancel: cancellationToken);
-            await client.PutAsync("end/last", "1", cancel: cancellationToken);
+            await using var seen = await DistributedDictionary<int>.OpenAsync(client, "end", cancellationToken);
+            await client.PutAsync("end/last", "1", cancellationToken);
             await Until.TrueAsync("the watch delivers", () => seen.ContainsKey("last"));
             SawLastChange = true;
         }

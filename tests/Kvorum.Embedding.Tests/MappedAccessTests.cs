@@ -52,7 +52,7 @@ public sealed class MappedAccessTests
             _ => app.MapKvorum(),
         };
         await programs.StartAsync(1, app);
-        await programs.Client(1).PutAsync("card", "4111", cancel: Until.Cancel);
+        await programs.Client(1).PutAsync("card", "4111", cancellationToken: Until.Cancel);
 
         var stranger = await programs.GetAsync(1, "/kvorum/v1/kv/card");
         var admitted = await programs.GetAsync(1, "/kvorum/v1/kv/card?consistency=local");

@@ -51,7 +51,7 @@ public sealed class TokenTests
             () => new DistributedLock(client, "l").AcquireAsync(cancellationToken: token),
             () => DistributedDictionary<int>.OpenAsync(client, "d", token),
             () => DistributedDictionary<int>.OpenAsync(client, "d", default, token),
-            () => DistributedDictionary<int>.OpenAsync(client, "d", cancel: token),
+            () => DistributedDictionary<int>.OpenAsync(client, "d", cancellationToken: token),
             () => DistributedDictionary<string>.OpenAsync(client, "d", new TextValueSerializer(), default, token),
             () => kv.GetTextAsync("k", token),
             () => kv.GetTextAsync("k", default, token),

@@ -162,7 +162,7 @@ public sealed class FullMemoryTests : IDisposable
     {
         using var admin = new KvorumClient(
             new KvorumClientOptions { Endpoints = [new Uri(node.ClientUrl)], Timeout = Wait.Usual });
-        var lease = await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancel: Cancel);
+        var lease = await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancellationToken: Cancel);
         using var root = X509CertificateLoader.LoadCertificateFromFile(_authority.RootPath);
         var tls = new SslClientAuthenticationOptions
         {

@@ -39,17 +39,17 @@ public sealed class IdleClientTests
             // The node has aged: it has little live data, and as much history as fits.
             for (var i = 0; i < heapBytes / 2 / MiB; i++)
             {
-                await admin.PutAsync("aged", new string('v', MiB), cancel: Cancel);
+                await admin.PutAsync("aged", new string('v', MiB), cancellationToken: Cancel);
             }
 
             foreach (var batch in Enumerable.Range(0, Size.Clients).Chunk(50))
             {
                 clients.AddRange(await Task.WhenAll(batch.Select(async _ => await IdleClient.ConnectAsync(
-                    new Uri(node.ClientUrl), await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancel: Cancel),
+                    new Uri(node.ClientUrl), await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), Cancel),
                     tls: null, Cancel))));
             }
 
-            await admin.PutAsync(IdleClient.Key, "changed", cancel: Cancel);
+            await admin.PutAsync(IdleClient.Key, "changed", cancellationToken: Cancel);
             await Task.WhenAll(clients.Select(client => client.ReadEventAsync(Cancel))).WaitAsync(Wait.Usual, Cancel);
             await Task.WhenAll(clients.Select(client => client.RenewAsync(Cancel))).WaitAsync(Wait.Usual, Cancel);
             Assert.Equal(0, await MetricAsync(node, Closed));
@@ -61,7 +61,7 @@ public sealed class IdleClientTests
                 _ => GrowStateAsync(node, admin, heapBytes),
             });
 
-            await admin.PutAsync("last", "written", cancel: Cancel);
+            await admin.PutAsync("last", "written", cancellationToken: Cancel);
             clients.ForEach(client => client.Dispose());
             await Wait.UntilAsync("their memory to return", Wait.Usual, async () => await MetricAsync(node, Lent) == 0);
             Assert.DoesNotContain("OutOfMemory", node.Log, StringComparison.Ordinal);
@@ -85,10 +85,10 @@ public sealed class IdleClientTests
         using var admin = new KvorumClient(new KvorumClientOptions { Endpoints = [url], Timeout = Wait.Usual });
         for (var i = 0; i < 88; i++)
         {
-            await admin.PutAsync($"large/{i}", new string('v', MiB), cancel: Cancel);
+            await admin.PutAsync($"large/{i}", new string('v', MiB), cancellationToken: Cancel);
         }
 
-        var lease = await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancel: Cancel);
+        var lease = await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancellationToken: Cancel);
         ConcurrentBag<IdleClient> clients = [];
         try
         {
@@ -107,7 +107,7 @@ public sealed class IdleClientTests
         }
 
         Assert.False(node.Log.Contains("OutOfMemory", StringComparison.Ordinal), node.Log);
-        await admin.PutAsync("last", "written", cancel: Cancel);
+        await admin.PutAsync("last", "written", cancellationToken: Cancel);
         Assert.NotEmpty(clients);
         Assert.Contains("(resource 'connections')", node.Log, StringComparison.Ordinal);
     }
@@ -117,7 +117,7 @@ public sealed class IdleClientTests
     {
         for (var i = 0; i < 150; i++)
         {
-            await admin.PutAsync(IdleClient.Key, new string('v', 1_500), cancel: Cancel);
+            await admin.PutAsync(IdleClient.Key, new string('v', 1_500), cancellationToken: Cancel);
         }
 
         await Wait.UntilAsync("clients to be closed", Wait.Usual, async () => await MetricAsync(node, Closed) > 0);
@@ -148,7 +148,7 @@ public sealed class IdleClientTests
         var value = new string('v', MiB);
         for (var i = 0; i < heapBytes / 32 * 15 / MiB; i++)
         {
-            await admin.PutAsync($"large/{i}", value, cancel: Cancel);
+            await admin.PutAsync($"large/{i}", value, cancellationToken: Cancel);
         }
 
         // The pool's reserve is an eighth of the budget.

@@ -150,7 +150,7 @@ public sealed class LargeStoreTests
 
     private static Task WriteAsync(KvorumClient client, int first, int count) => Parallel.ForAsync(
         first, first + count, new ParallelOptions { MaxDegreeOfParallelism = 32 },
-        async (i, _) => await client.PutAsync(Pods.Key(i % Keys), Pods.Value(i % Keys, i / Keys), cancel: Cancel));
+        async (i, _) => await client.PutAsync(Pods.Key(i % Keys), Pods.Value(i % Keys, i / Keys), Cancel));
 
     private static async Task RunAsync(params string[] arguments)
     {

@@ -29,7 +29,7 @@ public sealed class MemoryLimitTests
         using var client = ClientOf(cluster);
         for (var i = 0; i < 20; i++)
         {
-            await client.PutAsync($"k{i:00}", new string('v', MiB), cancel: Cancel);
+            await client.PutAsync($"k{i:00}", new string('v', MiB), cancellationToken: Cancel);
         }
 
         using var get = KvorumProcess.Start(
@@ -50,7 +50,7 @@ public sealed class MemoryLimitTests
         var value = new string('v', LargestValue);
         for (var i = 0; i < 150; i++)
         {
-            await client.CompactAsync(await client.PutAsync($"k{i % 4}", value, cancel: Cancel), cancel: Cancel);
+            await client.CompactAsync(await client.PutAsync($"k{i % 4}", value, Cancel), Cancel);
         }
 
         await node.PutAsync("last", "written");
@@ -102,7 +102,7 @@ public sealed class MemoryLimitTests
             while (!((await (await cluster.LeaderAsync()).StateAsync())?.LogStartIndex > last))
             {
                 await WriteAsync(client, 0, 3, LargestValue);
-                await client.CompactAsync(await client.PutAsync("mark", "", cancel: Cancel), cancel: Cancel);
+                await client.CompactAsync(await client.PutAsync("mark", "", Cancel), Cancel);
             }
 
             if (engine == "memory")
@@ -143,7 +143,7 @@ public sealed class MemoryLimitTests
         var batches = Enumerable.Range(first, count).Chunk(valueBytes < 1000 ? 128 : 1);
         return Parallel.ForEachAsync(batches, new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (batch, _) =>
             await client.CommitAsync(
-                new Transaction().Then([.. batch.Select(i => Step.Put($"k{i:d8}", value))]), cancel: Cancel));
+                new Transaction().Then([.. batch.Select(i => Step.Put($"k{i:d8}", value))]), Cancel));
     }
 
     private static async Task RestartAsync(Cluster cluster)

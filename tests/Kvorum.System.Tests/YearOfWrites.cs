@@ -35,7 +35,7 @@ internal sealed class YearOfWrites(KvorumClient client, int batch, bool isSmall)
         var (ttl, clock) = (TimeSpan.FromSeconds(3), Stopwatch.StartNew());
         try
         {
-            Volatile.Write(ref _lease, await client.GrantFixedLeaseAsync(ttl, cancel: cancel));
+            Volatile.Write(ref _lease, await client.GrantFixedLeaseAsync(ttl, cancellationToken: cancel));
         }
         catch (KvorumUnavailableException e)
             when (clock.Elapsed >= ttl && e.Message.Contains("lease expired", StringComparison.Ordinal))
@@ -61,7 +61,7 @@ internal sealed class YearOfWrites(KvorumClient client, int batch, bool isSmall)
         kinds.SelectMany(kind => Enumerable.Range(0, kind.Keys)
             .Select(key => Put(kind, key)).Chunk(Math.Min(100, _fillBytesMax / kind.BytesMax))),
         new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = cancel },
-        async (steps, token) => await client.CommitAsync(new Transaction().Then(steps), cancel: token));
+        async (steps, token) => await client.CommitAsync(new Transaction().Then(steps), cancellationToken: token));
 
     private async Task<bool> TryCommitAsync(long request, CancellationToken cancel)
     {
@@ -80,7 +80,7 @@ internal sealed class YearOfWrites(KvorumClient client, int batch, bool isSmall)
 
         try
         {
-            return (await client.CommitAsync(transaction, cancel: cancel)).Succeeded;
+            return (await client.CommitAsync(transaction, cancellationToken: cancel)).Succeeded;
         }
         catch (KvorumRefusedException e) when (e.Message.Contains("lease", StringComparison.OrdinalIgnoreCase))
         {

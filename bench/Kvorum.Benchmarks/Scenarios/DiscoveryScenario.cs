@@ -148,7 +148,7 @@ internal sealed class DiscoveryScenario(StoreNode[] nodes, KvorumClient client, 
             new Transaction().Then(
                 [.. Enumerable.Range(1, 3).Select(n => $"10.0.0.{n}:8080")
                     .Select(address => Step.Put($"services/{name}/{address}", EntryOf(address)))]),
-            cancel: cancel));
+            cancellationToken: cancel));
         await client.PutAsync("services/called/a", EntryOf(new Uri(server.Urls.Single()).Authority));
 
         var before = GC.GetTotalMemory(forceFullCollection: true);

@@ -60,7 +60,7 @@ internal sealed class HistorySoakScenario(KvorumClient client, CancellationToken
         return soak._failures == 0 ? 0 : 1;
     }
 
-    private Task PutAsync() => client.PutAsync($"{Prefix}{Random.Shared.Next(20)}", Value, cancel: stop);
+    private Task PutAsync() => client.PutAsync($"{Prefix}{Random.Shared.Next(20)}", Value, cancellationToken: stop);
 
     private async Task LockAsync()
     {

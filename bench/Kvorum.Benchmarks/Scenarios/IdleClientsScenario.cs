@@ -44,7 +44,7 @@ internal static class IdleClientsScenario
         using var admin = new KvorumClient(node.Url);
         var leases = new long[count];
         await Parallel.ForAsync(0, count, new ParallelOptions { MaxDegreeOfParallelism = 64 },
-            async (i, cancel) => leases[i] = await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancel: cancel));
+            async (i, cancel) => leases[i] = await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancel));
         var before = node.MemoryMebibytes("VmRSS");
         var clients = await ConnectAsync(new Uri(node.ExtraUrl ?? node.Url), leases, isSecure ? TrustOf(node) : null);
         try

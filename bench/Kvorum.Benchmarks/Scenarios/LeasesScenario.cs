@@ -24,7 +24,7 @@ internal sealed class LeasesScenario(StoreNode[] nodes, KvorumClient client, lon
         var scenario = new LeasesScenario(nodes, client, ids, ttl);
         await client.ListLeasesAsync(new CallOptions { Timeout = TimeSpan.FromMinutes(1) });
         await Parallel.ForAsync(0, ids.Length, new ParallelOptions { MaxDegreeOfParallelism = 256 },
-            async (i, cancel) => ids[i] = await client.GrantFixedLeaseAsync(ttl, cancel: cancel));
+            async (i, cancel) => ids[i] = await client.GrantFixedLeaseAsync(ttl, cancellationToken: cancel));
 
         Console.WriteLine($"| {ids.Length:N0} leases of {ttl.TotalSeconds} s | lost | median round | slowest round |");
         Console.WriteLine("| --- | ---: | ---: | ---: |");

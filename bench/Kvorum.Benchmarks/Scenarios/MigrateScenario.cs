@@ -18,7 +18,7 @@ internal static class MigrateScenario
         await Parallel.ForEachAsync(Enumerable.Range(0, keys).Chunk(128), async (chunk, cancel) =>
         {
             var puts = chunk.Select(i => Step.Put($"key/{i:D12}", new byte[100]));
-            await etcd.CommitAsync(new Transaction().Then([.. puts]), cancel: cancel);
+            await etcd.CommitAsync(new Transaction().Then([.. puts]), cancellationToken: cancel);
         });
 
         var clock = Stopwatch.StartNew();

@@ -79,7 +79,7 @@ internal static class TransferScenario
                     new KvorumClientOptions { Endpoints = [new(Sender.Url)], Timeout = TimeSpan.FromMinutes(1) });
                 await Parallel.ForAsync(
                     0, keys, new ParallelOptions { MaxDegreeOfParallelism = 32 },
-                    async (key, cancel) => await client.PutAsync(Pods.Key(key), Pods.Value(key, 0), cancel: cancel));
+                    async (key, cancel) => await client.PutAsync(Pods.Key(key), Pods.Value(key, 0), cancel));
             }
             else
             {

@@ -17,28 +17,30 @@ internal static class AddressRace
     public static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(250);
 
     /// <summary>A <see cref="SocketsHttpHandler.ConnectCallback"/>.</summary>
-    public static async ValueTask<Stream> OpenAsync(SocketsHttpConnectionContext context, CancellationToken cancel) =>
-        new NetworkStream(await ConnectAsync(context.DnsEndPoint, cancel).ConfigureAwait(false), ownsSocket: true);
+    public static async ValueTask<Stream> OpenAsync(
+        SocketsHttpConnectionContext context, CancellationToken cancellationToken) =>
+        new NetworkStream(
+            await ConnectAsync(context.DnsEndPoint, cancellationToken).ConfigureAwait(false), ownsSocket: true);
 
-    public static async Task<Socket> ConnectAsync(DnsEndPoint name, CancellationToken cancel)
+    public static async Task<Socket> ConnectAsync(DnsEndPoint name, CancellationToken cancellationToken)
     {
-        var addresses = await Dns.GetHostAddressesAsync(name.Host, cancel).ConfigureAwait(false);
-        return await ConnectAsync(addresses, name.Port, cancel).ConfigureAwait(false);
+        var addresses = await Dns.GetHostAddressesAsync(name.Host, cancellationToken).ConfigureAwait(false);
+        return await ConnectAsync(addresses, name.Port, cancellationToken).ConfigureAwait(false);
     }
 
     /// <exception cref="SocketException">No address accepts. As in .NET, the error is the last address's.</exception>
-    public static async Task<Socket> ConnectAsync(IPAddress[] addresses, int port, CancellationToken cancel)
+    public static async Task<Socket> ConnectAsync(IPAddress[] addresses, int port, CancellationToken cancellationToken)
     {
         var waiting = TargetsOf(addresses, port);
         var lastAddress = addresses.LastOrDefault(IsSupported);
-        using var race = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        using var race = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         List<Task<Socket>> running = [];
         Task<Socket>? last = null;
         try
         {
             while (waiting.Count + running.Count > 0)
             {
-                cancel.ThrowIfCancellationRequested();
+                cancellationToken.ThrowIfCancellationRequested();
                 if (waiting.Count > 0)
                 {
                     var target = waiting.Dequeue();
@@ -124,12 +126,12 @@ internal static class AddressRace
     private static bool IsSupported(IPAddress address) =>
         Socket.OSSupportsIPv6 || address.AddressFamily is AddressFamily.InterNetwork;
 
-    private static async Task<Socket> AttemptAsync(IPEndPoint target, CancellationToken cancel)
+    private static async Task<Socket> AttemptAsync(IPEndPoint target, CancellationToken cancellationToken)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
-            await socket.ConnectAsync(target, cancel).ConfigureAwait(false);
+            await socket.ConnectAsync(target, cancellationToken).ConfigureAwait(false);
 
             // Reading RemoteEndPoint throws if the connection was already reset. Trigger that here, because the HTTP
             // handler reads the property too, but would not wrap the exception in an HttpRequestException.

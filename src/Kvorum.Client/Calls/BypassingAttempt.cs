@@ -22,9 +22,9 @@ internal sealed class BypassingAttempt<T>(
     public bool IsStillSilent => _wasSilent && _liveness.IsSilentSince(_signs);
 
     /// <returns>The result, and the endpoint that it came from.</returns>
-    public async Task<(int Endpoint, Attempt<T> Attempt)> RunAsync(CancellationToken cancel)
+    public async Task<(int Endpoint, Attempt<T> Attempt)> RunAsync(CancellationToken cancellationToken)
     {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         _signs = _liveness.Signs;
         var original = ask(first, end.Token);
         await PauseAsync(original, SilenceProbe.Delay).ConfigureAwait(false);
@@ -45,13 +45,13 @@ internal sealed class BypassingAttempt<T>(
     }
 
     /// <returns>The result of a successful copy; null if the original's result counts.</returns>
-    private async Task<(int, Attempt<T>)?> BypassAsync(Task<Attempt<T>> original, CancellationToken cancel)
+    private async Task<(int, Attempt<T>)?> BypassAsync(Task<Attempt<T>> original, CancellationToken cancellationToken)
     {
-        var other = await WaitForSilenceAsync(original, cancel).ConfigureAwait(false);
+        var other = await WaitForSilenceAsync(original, cancellationToken).ConfigureAwait(false);
         _wasSilent = other is not null;
         while (other is { } index && !original.IsCompleted && _liveness.IsSilentSince(_signs))
         {
-            var copy = ask(index, cancel).MayBeAbandoned();
+            var copy = ask(index, cancellationToken).MayBeAbandoned();
             await Task.WhenAny(original, copy).ConfigureAwait(false);
 
             // If the original has failed, the copy may be the cause: "lease not found", "too large to return".
@@ -76,14 +76,15 @@ internal sealed class BypassingAttempt<T>(
     }
 
     /// <returns>An endpoint that responds while the first does not; null if the original has ended.</returns>
-    private async Task<int?> WaitForSilenceAsync(Task original, CancellationToken cancel)
+    private async Task<int?> WaitForSilenceAsync(Task original, CancellationToken cancellationToken)
     {
         while (!original.IsCompleted)
         {
             if (_liveness.IsSilentSince(_signs))
             {
                 var probes = (HealthProbe.Grpc, HealthProbe.Grpc);
-                var search = SilenceProbe.FindOtherAsync(endpoints, first, probes, SilenceProbe.HeadStart, time, cancel)
+                var search = SilenceProbe.FindOtherAsync(
+                    endpoints, first, probes, SilenceProbe.HeadStart, time, cancellationToken)
                     .MayBeAbandoned();
                 await Task.WhenAny(original, search).ConfigureAwait(false);
                 if (!original.IsCompleted && await search.ConfigureAwait(false) is { } other)

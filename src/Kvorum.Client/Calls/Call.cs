@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace Kvorum.Client;
 
 /// <summary>The state of one call across its attempts.</summary>
-internal sealed class Call(string name, bool isWrite, CallClock clock, CancellationToken cancel)
+internal sealed class Call(string name, bool isWrite, CallClock clock, CancellationToken cancellationToken)
 {
     private (string? Text, FailureCauses Causes)[] _problems = [];
 
@@ -43,7 +43,7 @@ internal sealed class Call(string name, bool isWrite, CallClock clock, Cancellat
     /// </summary>
     public bool IsOver { get; set; }
 
-    public CancellationToken Cancel => cancel;
+    public CancellationToken Cancel => cancellationToken;
 
     /// <summary>
     /// The session id and sequence number with which the cluster deduplicates retries; null for an idempotent call.

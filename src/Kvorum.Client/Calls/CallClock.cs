@@ -21,7 +21,7 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
     public const int RepeatedTransfersMax = 2;
 
     private readonly long _beganAt = time.GetTimestamp();
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private (long First, long Last)? _transfer;
     private TimeSpan _earlierTransfers;
     private int _repeatedTransfers;

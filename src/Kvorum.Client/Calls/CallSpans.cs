@@ -11,17 +11,10 @@ internal static class CallSpans
 {
     private static readonly ActivitySource Source = new("Kvorum.Client");
 
-    /// <summary>
-    /// Starts the span of a call. The span's name and the <c>rpc.*</c> attributes are kept in addition to the
-    /// <c>db.*</c> attributes, for compatibility with released versions.
-    /// </summary>
-    public static Activity? Start(string service, string method) => Source.HasListeners() && !BackgroundCalls.IsUntraced
+    public static Activity? Start(string method) => Source.HasListeners() && !BackgroundCalls.IsUntraced
         ? Source.StartActivity(
             method, ActivityKind.Client, default(ActivityContext),
-            [
-                new("db.system.name", "kvorum"), new("db.operation.name", method),
-                new("rpc.system", "grpc"), new("rpc.service", service), new("rpc.method", method),
-            ])
+            [new("db.system.name", "kvorum"), new("db.operation.name", method)])
         : null;
 
     /// <summary>Starts the span of a worker's job, which is the parent of the job's calls.</summary>

@@ -14,7 +14,7 @@ namespace Kvorum.Client;
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and its tokens outlive the client.")]
 internal sealed class ClusterHistory(ILogger logger)
 {
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private CancellationTokenSource _ended = new();
     private volatile CancellationTokenSource _leasesEnded = new();
     private ulong _cluster;

@@ -123,7 +123,7 @@ internal sealed class Endpoint : IDisposable
     /// <exception cref="OperationCanceledException">The caller cancelled. A write may still be applied.</exception>
     public Task<Attempt<TResponse>> CallUnaryAsync<TResponse>(
         GrpcMethod<TResponse> method, byte[] body, SessionStamp? stamp, string? authorization, TimeSpan limit,
-        Action<string> onLeader, CancellationToken cancel, CallClock? clock = null)
+        Action<string> onLeader, CancellationToken cancellationToken, CallClock? clock = null)
         where TResponse : class, IMessage<TResponse> => AttemptAsync(limit, clock, async (timeout, token) =>
         {
             // A node also responds to a closed stream, which saves a round trip.
@@ -175,34 +175,33 @@ internal sealed class Endpoint : IDisposable
             return method.StaysOpen && responseMessage is not null // The proxy ends even a served call with an error.
                 ? Attempt<TResponse>.Done(responseMessage) with { Hints = HistoryHints.Of(response) }
                 : Classify(response, reader, responseMessage);
-        }, cancel, isUpload: body.Length > CallClock.PartBytes);
+        }, cancellationToken, isUpload: body.Length > CallClock.PartBytes);
 
     /// <summary>
     /// Makes one attempt at an HTTP request. Even an error response is returned, with its message as the problem.
     /// </summary>
     public Task<Attempt<RestResponse>> SendAsync(
-        RestRequest request, string? authorization, TimeSpan limit, CancellationToken cancel) =>
+        RestRequest request, string? authorization, TimeSpan limit, CancellationToken cancellationToken) =>
         AttemptAsync(limit, clock: null, async (_, token) =>
         {
             using var message = request.ToMessage(Url);
             using var http = await ExchangeAsync(message, authorization, token).ConfigureAwait(false);
-            await http.Content.LoadIntoBufferAsync(RestResponse.BytesMax).MayBeAbandoned().WaitAsync(token)
-                .ConfigureAwait(false);
+            await http.Content.LoadIntoBufferAsync(RestResponse.BytesMax, token).ConfigureAwait(false);
             var body = await http.Content.ReadAsByteArrayAsync(token).ConfigureAwait(false);
             var response = new RestResponse((int)http.StatusCode, body);
             return new Attempt<RestResponse>(
                 response.Outcome, response, GrpcStatusCode.Ok, response.IsSuccess ? "" : response.Error,
                 response.Causes);
-        }, cancel);
+        }, cancellationToken);
 
     /// <summary>Opens a streaming call, whose messages the caller writes to <paramref name="requests"/>.</summary>
     /// <exception cref="HttpRequestException">There is no connection.</exception>
     public async Task<HttpResponseMessage> OpenAsync(
-        string path, HttpContent requests, string? authorization, CancellationToken cancel,
+        string path, HttpContent requests, string? authorization, CancellationToken cancellationToken,
         (string Key, string Value)? metadata = null)
     {
         // Identify the server first, because etcd needs a longer ping interval, which is fixed per connection.
-        await IdentifyAsync(cancel).ConfigureAwait(false);
+        await IdentifyAsync(cancellationToken).ConfigureAwait(false);
         var request = Request(path, requests);
         if (metadata?.Key != KvorumMetadata.LocalSnapshot)
         {
@@ -215,14 +214,14 @@ internal sealed class Endpoint : IDisposable
             request.Headers.TryAddWithoutValidation(key, value);
         }
 
-        return await CallAsync(request, authorization, cancel).ConfigureAwait(false);
+        return await CallAsync(request, authorization, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
     /// Sends a health check to find out whether the server is etcd, unless an earlier response has already shown that.
     /// </summary>
-    public Task IdentifyAsync(CancellationToken cancel) =>
-        _hasResponded ? Task.CompletedTask : CheckHealthAsync(HealthProbe.Grpc, cancel);
+    public Task IdentifyAsync(CancellationToken cancellationToken) =>
+        _hasResponded ? Task.CompletedTask : CheckHealthAsync(HealthProbe.Grpc, cancellationToken);
 
     public void OnLargeData()
     {
@@ -269,7 +268,7 @@ internal sealed class Endpoint : IDisposable
             SslOptions = options.Tls ?? new SslClientAuthenticationOptions(),
             ActivityHeadersPropagator = null,
             ConnectCallback = options.ConnectInProcess is { } connect && Url == KvorumClientOptions.InProcessUrl
-                ? (_, cancel) => new(connect(cancel))
+                ? (_, cancellationToken) => new(connect(cancellationToken))
                 : ConnectAsync,
             PlaintextStreamFilter = (connected, _) =>
             {
@@ -278,15 +277,15 @@ internal sealed class Endpoint : IDisposable
             },
         });
 
-    private async Task<bool> CheckHealthAsync(HealthProbe probe, CancellationToken cancel)
+    private async Task<bool> CheckHealthAsync(HealthProbe probe, CancellationToken cancellationToken)
     {
         using var check = probe is HealthProbe.Grpc
             ? Request(EtcdMethods.HealthCheckPath, new ByteArrayContent(new byte[GrpcFraming.HeaderBytes]))
             : RestRequest.Get(probe is HealthProbe.Ready ? "/readyz" : "/livez").ToMessage(Url);
         using var response = probe is HealthProbe.Grpc
-            ? await CallAsync(check, authorization: null, cancel).ConfigureAwait(false)
-            : await ExchangeAsync(check, authorization: null, cancel).ConfigureAwait(false);
-        await response.Content.CopyToAsync(Stream.Null, cancel).ConfigureAwait(false);
+            ? await CallAsync(check, authorization: null, cancellationToken).ConfigureAwait(false)
+            : await ExchangeAsync(check, authorization: null, cancellationToken).ConfigureAwait(false);
+        await response.Content.CopyToAsync(Stream.Null, cancellationToken).ConfigureAwait(false);
 
         // etcd 3.4 has no /readyz.
         return response.IsSuccessStatusCode
@@ -308,20 +307,20 @@ internal sealed class Endpoint : IDisposable
     }
 
     private async Task<HttpResponseMessage> CallAsync(
-        HttpRequestMessage request, string? authorization, CancellationToken cancel)
+        HttpRequestMessage request, string? authorization, CancellationToken cancellationToken)
     {
         if (authorization?.StartsWith("Basic ", StringComparison.Ordinal) == true)
         {
             // Never send the password to etcd, which logs every token that it rejects. Send a dummy value instead: etcd
             // rejects it, and the caller then logs in.
-            await IdentifyAsync(cancel).ConfigureAwait(false);
+            await IdentifyAsync(cancellationToken).ConfigureAwait(false);
             authorization = _isEtcd ? "password-withheld" : authorization;
         }
 
         // Do not send the placeholder token to etcd, because etcd 3.4 verifies a token even while authentication is
         // off.
         authorization = _isEtcd && authorization == Login.Placeholder ? null : authorization;
-        var response = await ExchangeAsync(request, authorization, cancel).ConfigureAwait(false);
+        var response = await ExchangeAsync(request, authorization, cancellationToken).ConfigureAwait(false);
         _isEtcd = !response.Headers.NonValidated.Contains("date");
         _isKvorum = response.Headers.NonValidated.Contains(KvorumMetadata.Incarnations);
         _hasResponded = true;
@@ -329,7 +328,7 @@ internal sealed class Endpoint : IDisposable
     }
 
     private async Task<HttpResponseMessage> ExchangeAsync(
-        HttpRequestMessage request, string? authorization, CancellationToken cancel)
+        HttpRequestMessage request, string? authorization, CancellationToken cancellationToken)
     {
         if (authorization is not null)
         {
@@ -337,7 +336,7 @@ internal sealed class Endpoint : IDisposable
         }
 
         CallSpans.Propagate(request);
-        var response = await (_isEtcd ? _etcdHttp : _http).SendAsync(request, cancel).ConfigureAwait(false);
+        var response = await (_isEtcd ? _etcdHttp : _http).SendAsync(request, cancellationToken).ConfigureAwait(false);
         Liveness.OnSign();
         _certificateHint = "";
         _diagnose = null;
@@ -347,10 +346,10 @@ internal sealed class Endpoint : IDisposable
     /// <summary>Turns transport failures and the timeout into failed attempts.</summary>
     private async Task<Attempt<TResponse>> AttemptAsync<TResponse>(
         TimeSpan limit, CallClock? clock, Func<AttemptTimeout, CancellationToken, Task<Attempt<TResponse>>> send,
-        CancellationToken cancel, bool isUpload = false)
+        CancellationToken cancellationToken, bool isUpload = false)
     {
         using var timeout = new AttemptTimeout(limit, clock, this, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancel);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         Liveness.AddUploads(isUpload ? 1 : 0);
         try
         {
@@ -371,11 +370,11 @@ internal sealed class Endpoint : IDisposable
         {
             return Attempt<TResponse>.Failed(hadNoEffect: false, e.Message, CausesOf(e));
         }
-        catch (OperationCanceledException e) when (e.Hides(cancel))
+        catch (OperationCanceledException e) when (e.Hides(cancellationToken))
         {
-            throw e.With(cancel);
+            throw e.With(cancellationToken);
         }
-        catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             _cause = null;
             var failure = _wasReached
@@ -469,11 +468,12 @@ internal sealed class Endpoint : IDisposable
         return request;
     }
 
-    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancel)
+    private async ValueTask<Stream> ConnectAsync(
+        SocketsHttpConnectionContext context, CancellationToken cancellationToken)
     {
         var connecting = Target is null
-            ? AddressRace.ConnectAsync(context.DnsEndPoint, cancel)
-            : AddressRace.ConnectAsync([Target], Url.Port, cancel);
+            ? AddressRace.ConnectAsync(context.DnsEndPoint, cancellationToken)
+            : AddressRace.ConnectAsync([Target], Url.Port, cancellationToken);
         var socket = await connecting.ConfigureAwait(false);
         LimitUnsentBytes(socket);
         return new NetworkStream(socket, ownsSocket: true);

@@ -21,7 +21,7 @@ internal sealed class EndpointPool : IDisposable
 
     private readonly KvorumClientOptions _options;
     private readonly CancellationToken _closing;
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private readonly List<Endpoint> _retired = [];
     private readonly ConcurrentDictionary<Uri, Endpoint> _direct = new();
     private volatile Endpoint[] _endpoints = [];
@@ -60,13 +60,13 @@ internal sealed class EndpointPool : IDisposable
     /// None of the host names can be resolved, and no earlier lookup succeeded.
     /// </exception>
     /// <exception cref="ObjectDisposedException">The client was disposed during a lookup.</exception>
-    public ValueTask<Endpoint[]> EndpointsAsync(CancellationToken cancel) =>
-        _isStale ? new(SharedLookupAsync().WaitAsync(cancel)) : new(_endpoints);
+    public ValueTask<Endpoint[]> EndpointsAsync(CancellationToken cancellationToken) =>
+        _isStale ? new(SharedLookupAsync().WaitAsync(cancellationToken)) : new(_endpoints);
 
     /// <summary>
     /// Returns the current endpoints, or the previous ones if the DNS lookup takes more than half of the timeout.
     /// </summary>
-    public async ValueTask<Endpoint[]> EndpointsAsync(TimeSpan timeout, CancellationToken cancel)
+    public async ValueTask<Endpoint[]> EndpointsAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (!_isStale)
         {
@@ -77,7 +77,8 @@ internal sealed class EndpointPool : IDisposable
         try
         {
             return await SharedLookupAsync()
-                .WaitAsync(limit < LookupWaitMax ? limit : LookupWaitMax, _options.Time, cancel).ConfigureAwait(false);
+                .WaitAsync(limit < LookupWaitMax ? limit : LookupWaitMax, _options.Time, cancellationToken)
+                .ConfigureAwait(false);
         }
         catch (TimeoutException e)
         {

@@ -19,13 +19,13 @@ internal static class HedgedAttempt
     /// <returns>The first endpoint's result, unless another endpoint succeeds before it arrives.</returns>
     public static async Task<(int Endpoint, Attempt<T> Attempt)> RunAsync<T>(
         int first, int endpointCount, Func<int, CancellationToken, Task<Attempt<T>>> ask, TimeProvider time,
-        CancellationToken cancel)
+        CancellationToken cancellationToken)
     {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         try
         {
             var original = ask(first, end.Token).MayBeAbandoned();
-            await ((Task)original).WaitAsync(Delay, time, cancel)
+            await ((Task)original).WaitAsync(Delay, time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var others = Enumerable.Range(0, original.IsCompleted ? 0 : endpointCount).Where(index => index != first)
                 .Select(index => (Index: index, Task: ask(index, end.Token).MayBeAbandoned())).ToList();

@@ -9,7 +9,7 @@ internal sealed class Liveness(Func<HealthProbe, Task<bool>> check)
 {
     public static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(3);
 
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private readonly Dictionary<HealthProbe, Task<bool>> _checks = [];
     private CancellationTokenSource _abandoned = new();
     private long _signs;

@@ -61,8 +61,9 @@ internal sealed class Login(KvorumClientOptions options)
     /// <param name="send">Takes the authorization header and the time that is left.</param>
     public Task<Attempt<T>> AttemptAsync<T>(
         Endpoint endpoint, TimeSpan limit, bool isLocal, Func<string?, TimeSpan, Task<Attempt<T>>> send,
-        CancellationToken cancel) =>
-        options.User is null ? send(options.Token, limit) : AttemptAsUserAsync(endpoint, limit, isLocal, send, cancel);
+        CancellationToken cancellationToken) =>
+        options.User is null ? send(options.Token, limit) : AttemptAsUserAsync(
+            endpoint, limit, isLocal, send, cancellationToken);
 
     /// <summary>
     /// Returns the token for opening a stream, and logs in first if necessary. If no user is configured, it returns the
@@ -70,9 +71,10 @@ internal sealed class Login(KvorumClientOptions options)
     /// </summary>
     /// <exception cref="IOException">The endpoint could not serve the login.</exception>
     /// <exception cref="KvorumRefusedException">The password is wrong.</exception>
-    public async Task<string?> TokenAsync(Endpoint endpoint, CancellationToken cancel) => options.User is null
+    public async Task<string?> TokenAsync(Endpoint endpoint, CancellationToken cancellationToken) =>
+        options.User is null
         ? options.Token
-        : await LogInAsync(endpoint, options.Timeout, cancel).ConfigureAwait(false) switch
+        : await LogInAsync(endpoint, options.Timeout, cancellationToken).ConfigureAwait(false) switch
         {
             { Response: { } token } => token,
             { Outcome: AttemptOutcome.Answered } refused =>
@@ -135,7 +137,7 @@ internal sealed class Login(KvorumClientOptions options)
 
     private async Task<Attempt<T>> AttemptAsUserAsync<T>(
         Endpoint endpoint, TimeSpan limit, bool isLocal, Func<string?, TimeSpan, Task<Attempt<T>>> send,
-        CancellationToken cancel)
+        CancellationToken cancellationToken)
     {
         var began = options.Time.GetTimestamp();
         for (var renewals = 0; ; renewals++)
@@ -148,7 +150,7 @@ internal sealed class Login(KvorumClientOptions options)
             }
             else if (token is null)
             {
-                var login = await LogInAsync(endpoint, Left(limit, began), cancel).ConfigureAwait(false);
+                var login = await LogInAsync(endpoint, Left(limit, began), cancellationToken).ConfigureAwait(false);
                 token = login.Response;
                 if (token is null)
                 {
@@ -168,11 +170,13 @@ internal sealed class Login(KvorumClientOptions options)
         }
     }
 
-    private async Task<Attempt<string>> LogInAsync(Endpoint endpoint, TimeSpan limit, CancellationToken cancel)
+    private async Task<Attempt<string>> LogInAsync(
+        Endpoint endpoint, TimeSpan limit, CancellationToken cancellationToken)
     {
         var began = options.Time.GetTimestamp();
         var turn = _turns.GetValue(endpoint, _ => new SemaphoreSlim(1));
-        if (!await turn.WaitAsync((int)Math.Min(limit.TotalMilliseconds, int.MaxValue), cancel).ConfigureAwait(false))
+        if (!await turn.WaitAsync(
+            (int)Math.Min(limit.TotalMilliseconds, int.MaxValue), cancellationToken).ConfigureAwait(false))
         {
             return Attempt<string>.Failed(hadNoEffect: true, $"no login within {limit.TotalSeconds:0.0} s") with
             {
@@ -192,7 +196,7 @@ internal sealed class Login(KvorumClientOptions options)
                 return last.Attempt;
             }
 
-            var login = await AuthenticateAsync(endpoint, Left(limit, began), cancel).ConfigureAwait(false);
+            var login = await AuthenticateAsync(endpoint, Left(limit, began), cancellationToken).ConfigureAwait(false);
             if (login.Response is not null)
             {
                 Volatile.Write(ref _token, login.Response);
@@ -216,11 +220,13 @@ internal sealed class Login(KvorumClientOptions options)
         }
     }
 
-    private async Task<Attempt<string>> AuthenticateAsync(Endpoint endpoint, TimeSpan limit, CancellationToken cancel)
+    private async Task<Attempt<string>> AuthenticateAsync(
+        Endpoint endpoint, TimeSpan limit, CancellationToken cancellationToken)
     {
         var body = MessageBody.Frame(new V3.AuthenticateRequest { Name = options.User, Password = options.Password });
         var attempt = await endpoint
-            .CallUnaryAsync(EtcdMethods.Authenticate, body, stamp: null, authorization: null, limit, _ => { }, cancel)
+            .CallUnaryAsync(
+                EtcdMethods.Authenticate, body, stamp: null, authorization: null, limit, _ => { }, cancellationToken)
             .ConfigureAwait(false);
         return attempt switch
         {

@@ -28,11 +28,11 @@ internal sealed class MessageBody : HttpContent
     }
 
     /// <summary>Sends one message. Must not be called concurrently.</summary>
-    public async Task WriteAsync(IMessage message, CancellationToken cancel)
+    public async Task WriteAsync(IMessage message, CancellationToken cancellationToken)
     {
-        var stream = await _stream.Task.WaitAsync(cancel).ConfigureAwait(false);
-        await stream.WriteAsync(Frame(message), cancel).ConfigureAwait(false);
-        await stream.FlushAsync(cancel).ConfigureAwait(false);
+        var stream = await _stream.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await stream.WriteAsync(Frame(message), cancellationToken).ConfigureAwait(false);
+        await stream.FlushAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Ends the request stream.</summary>

@@ -25,9 +25,9 @@ internal sealed class MessageReader<TResponse>(
     /// </summary>
     /// <exception cref="IOException">The response was interrupted.</exception>
     /// <exception cref="GrpcException">The data is not a valid message.</exception>
-    public async ValueTask<TResponse?> ReadAsync(CancellationToken cancel)
+    public async ValueTask<TResponse?> ReadAsync(CancellationToken cancellationToken)
     {
-        var read = await stream.ReadAtLeastAsync(_header, _header.Length, throwOnEndOfStream: false, cancel)
+        var read = await stream.ReadAtLeastAsync(_header, _header.Length, throwOnEndOfStream: false, cancellationToken)
             .ConfigureAwait(false);
         if (read == 0)
         {
@@ -55,7 +55,7 @@ internal sealed class MessageReader<TResponse>(
                 }
 
                 var part = body.AsMemory(done, Math.Min(CallClock.PartBytes, (int)length - done));
-                await stream.ReadExactlyAsync(part, cancel).ConfigureAwait(false);
+                await stream.ReadExactlyAsync(part, cancellationToken).ConfigureAwait(false);
             }
 
             return parser.ParseFrom(body.AsSpan(0, (int)length));

@@ -8,7 +8,7 @@ namespace Kvorum.Client;
 /// </summary>
 internal sealed class OutageLog
 {
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private volatile int _failures;
     private long _beganAt;
     private bool _needsQuorum;

@@ -15,7 +15,7 @@ internal static class RangeStream
     /// <returns>The chunks. The range is complete if the last one has a header.</returns>
     public static async IAsyncEnumerable<RangeResponse> ReadAsync(
         RetryingInvoker invoker, RangeRequest request, TimeSpan limit, Action? onData,
-        [EnumeratorCancellation] CancellationToken cancel)
+        [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         AttemptTimeout? timeout = null;
 
@@ -33,7 +33,7 @@ internal static class RangeStream
             yield break;
         }
 
-        var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
+        var stream = await response.Content.ReadAsStreamAsync(cancellationToken).ConfigureAwait(false);
         var reader = new MessageReader<RangeStreamResponse>(
             response, stream, EtcdMethods.RangeStream.Parser, () => timeout?.OnReceiving());
         while (await TryAsync(reader.ReadAsync).ConfigureAwait(false) is { RangeResponse: { } chunk })
@@ -46,7 +46,8 @@ internal static class RangeStream
         {
             var clock = new CallClock(invoker.Time, limit, isDeadline: false, onData);
             using var own = timeout = new AttemptTimeout(limit, clock, endpoint, invoker.Time);
-            using var end = CancellationTokenSource.CreateLinkedTokenSource(own.Token, cancel, invoker.Closing);
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(
+                own.Token, cancellationToken, invoker.Closing);
             try
             {
                 return await step(end.Token).ConfigureAwait(false);
@@ -54,7 +55,7 @@ internal static class RangeStream
             catch (Exception e) when (e is IOException or HttpRequestException or GrpcException
                 or OperationCanceledException or ObjectDisposedException)
             {
-                cancel.ThrowIfCancellationRequested();
+                cancellationToken.ThrowIfCancellationRequested();
                 return null;
             }
         }

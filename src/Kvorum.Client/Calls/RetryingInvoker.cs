@@ -54,27 +54,28 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     /// timeout.
     /// </param>
     public Task<TResponse> ReadAsync<TResponse>(
-        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel,
+        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancellationToken,
         Action? onData = null)
         where TResponse : class, IMessage<TResponse> =>
-        RunAsync(method, request, isWrite: false, isStamped: false, ClockOf(timeout, onData), Closing, cancel);
+        RunAsync(
+            method, request, isWrite: false, isStamped: false, ClockOf(timeout, onData), Closing, cancellationToken);
 
     /// <summary>
     /// Sends a write with a session id and sequence number, so that it takes effect only once even if it is retried.
     /// </summary>
     public Task<TResponse> WriteAsync<TResponse>(
-        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
+        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancellationToken)
         where TResponse : class, IMessage<TResponse> =>
-        RunAsync(method, request, isWrite: true, isStamped: true, ClockOf(timeout), Closing, cancel);
+        RunAsync(method, request, isWrite: true, isStamped: true, ClockOf(timeout), Closing, cancellationToken);
 
     /// <summary>
     /// Sends an idempotent write. It carries no session id or sequence number, because retries need not be
     /// deduplicated.
     /// </summary>
     public Task<TResponse> RepeatableAsync<TResponse>(
-        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
+        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancellationToken)
         where TResponse : class, IMessage<TResponse> =>
-        RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), Closing, cancel);
+        RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), Closing, cancellationToken);
 
     /// <summary>
     /// Sends an idempotent write. Unlike other calls, it is not cancelled when disposal of the client begins, only when
@@ -89,20 +90,21 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     /// Sends an HTTP request with failover, and returns the first response that is not retryable, which may be an
     /// error. Throws if authentication fails or permission is denied.
     /// </summary>
-    public async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel)
+    public async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancellationToken)
     {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, Closing);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Closing);
         try
         {
             return await RunAsync(request, end.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (Closing.IsCancellationRequested && !cancel.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (Closing.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
             throw Disposed();
         }
-        catch (OperationCanceledException e) when (e.Hides(cancel))
+        catch (OperationCanceledException e) when (e.Hides(cancellationToken))
         {
-            throw e.With(cancel);
+            throw e.With(cancellationToken);
         }
     }
 
@@ -157,10 +159,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     public static ObjectDisposedException Disposed() =>
         new(nameof(KvorumClient), "The client was disposed; a pending write may have been applied.");
 
-    private async Task<RestResponse> RunAsync(RestRequest request, CancellationToken cancel)
+    private async Task<RestResponse> RunAsync(RestRequest request, CancellationToken cancellationToken)
     {
         var name = $"{request.Method} {request.PathAndQuery}";
-        var call = new Call(name, request.IdempotencyKey is not null, ClockOf(timeout: null), cancel);
+        var call = new Call(name, request.IdempotencyKey is not null, ClockOf(timeout: null), cancellationToken);
         await BeginAsync(call, isRepeatable: request.Method == HttpMethod.Get, isGrpc: false).ConfigureAwait(false);
         while (true)
         {
@@ -198,7 +200,7 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
 
     private async Task<TResponse> RunAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, bool isWrite, bool isStamped, CallClock clock,
-        CancellationToken closing, CancellationToken cancel)
+        CancellationToken closing, CancellationToken cancellationToken)
         where TResponse : class, IMessage<TResponse>
     {
         var size = request.CalculateSize();
@@ -211,8 +213,8 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         }
 
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(clock.Limit, TimeSpan.Zero, "timeout");
-        using var span = CallSpans.Start(method.Service, method.Name);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, closing);
+        using var span = CallSpans.Start(method.Name);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, closing);
         var call = new Call(method.Name, isWrite, clock, end.Token)
         {
             IsLocal = request is Protocol.Etcd.RangeRequest { Serializable: true },
@@ -232,13 +234,14 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
             _sessions.Return(call.Stamp.Value);
             return response;
         }
-        catch (OperationCanceledException) when (closing.IsCancellationRequested && !cancel.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (closing.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
             throw error = Disposed();
         }
-        catch (OperationCanceledException e) when (e.Hides(cancel))
+        catch (OperationCanceledException e) when (e.Hides(cancellationToken))
         {
-            throw error = e.With(cancel);
+            throw error = e.With(cancellationToken);
         }
         catch (Exception e)
         {
@@ -408,23 +411,25 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
 
         return (responder, attempt, leader);
 
-        Task<Attempt<TResponse>> AskOrCopyAsync(int index, CancellationToken cancel) =>
+        Task<Attempt<TResponse>> AskOrCopyAsync(int index, CancellationToken cancellationToken) =>
             index != step.Endpoint && call is { IsWrite: true, Stamp: not null }
-                ? CopyWriteAsync(index, cancel)
-                : AskOneAsync(index, cancel);
+                ? CopyWriteAsync(index, cancellationToken)
+                : AskOneAsync(index, cancellationToken);
 
-        async Task<Attempt<TResponse>> CopyWriteAsync(int index, CancellationToken cancel) =>
+        async Task<Attempt<TResponse>> CopyWriteAsync(int index, CancellationToken cancellationToken) =>
             !call.Endpoints[step.Endpoint].IsEtcd
-            && ChecksStamps(await SendInvalidStampAsync(call.Endpoints[index], step, cancel).ConfigureAwait(false))
-                ? await AskOneAsync(index, cancel).ConfigureAwait(false)
+            && ChecksStamps(await SendInvalidStampAsync(call.Endpoints[index], step, cancellationToken)
+                .ConfigureAwait(false))
+                ? await AskOneAsync(index, cancellationToken).ConfigureAwait(false)
                 : Attempt<TResponse>.Failed(hadNoEffect: true, "a copy of the write might not be deduplicated");
 
-        Task<Attempt<TResponse>> AskOneAsync(int index, CancellationToken cancel)
+        Task<Attempt<TResponse>> AskOneAsync(int index, CancellationToken cancellationToken)
         {
             var endpoint = call.Endpoints[index];
             return Login.AttemptAsync(endpoint, LimitOf(call, step), call.IsLocal, (token, left) =>
-                endpoint.CallUnaryAsync(method, body, call.Stamp, token, left, url => leader = url, cancel, call.Clock),
-                cancel);
+                endpoint.CallUnaryAsync(
+                    method, body, call.Stamp, token, left, url => leader = url, cancellationToken, call.Clock),
+                cancellationToken);
         }
     }
 
@@ -453,9 +458,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     }
 
     private Task<Attempt<Protocol.Etcd.TxnResponse>> SendInvalidStampAsync(
-        Endpoint endpoint, FailoverStep step, CancellationToken cancel) =>
+        Endpoint endpoint, FailoverStep step, CancellationToken cancellationToken) =>
         Login.AttemptAsync(endpoint, step.Limit, isLocal: false, (token, left) =>
-            endpoint.CallUnaryAsync(EtcdMethods.Txn, OpeningBody, new("0", 0), token, left, _ => { }, cancel), cancel);
+            endpoint.CallUnaryAsync(EtcdMethods.Txn, OpeningBody, new("0", 0), token, left, _ => { }, cancellationToken),
+            cancellationToken);
 
     private static bool ChecksStamps(Attempt<Protocol.Etcd.TxnResponse> probe) =>
         probe.Problem.StartsWith(KvorumMetadata.Session, StringComparison.Ordinal);

@@ -19,7 +19,8 @@ internal static class SilenceProbe
     /// </summary>
     /// <param name="isGrpc">Which protocol the request uses. The check opens the connection that it needs.</param>
     public static async ValueTask<int> ChooseAsync(
-        Endpoint[] endpoints, int first, bool isGrpc, TimeSpan timeout, TimeProvider time, CancellationToken cancel)
+        Endpoint[] endpoints, int first, bool isGrpc, TimeSpan timeout, TimeProvider time,
+        CancellationToken cancellationToken)
     {
         first %= endpoints.Length;
         if (endpoints.Length == 1 || endpoints[first].Liveness.Signs > 0)
@@ -31,7 +32,7 @@ internal static class SilenceProbe
         var own = endpoints[first].Liveness.CheckAsync(probe);
         var limit = timeout / 2 < Liveness.CheckTimeout ? timeout / 2 : Liveness.CheckTimeout;
         using var late = new CancellationTokenSource(limit, time);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancel);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellationToken);
         try
         {
             // Ask the others repeatedly, because none is ready during an election.
@@ -46,7 +47,7 @@ internal static class SilenceProbe
         }
         catch (OperationCanceledException)
         {
-            cancel.ThrowIfCancellationRequested();
+            cancellationToken.ThrowIfCancellationRequested();
             return first;
         }
 
@@ -57,18 +58,18 @@ internal static class SilenceProbe
     /// <returns>The first other endpoint to respond; null if none does while the suspect is silent.</returns>
     public static async Task<int?> FindOtherAsync(
         Endpoint[] endpoints, int suspect, (HealthProbe Suspect, HealthProbe Others) probes, TimeSpan headStart,
-        TimeProvider time, CancellationToken cancel)
+        TimeProvider time, CancellationToken cancellationToken)
     {
         var liveness = endpoints[suspect].Liveness;
         var signs = liveness.Signs;
         Task own = liveness.CheckAsync(probes.Suspect);
-        await own.WaitAsync(headStart, time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        cancel.ThrowIfCancellationRequested();
+        await own.WaitAsync(headStart, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
         var others = Enumerable.Range(0, IsSilent() ? endpoints.Length : 0).Where(index => index != suspect)
             .Select(index => (Index: index, Check: endpoints[index].Liveness.CheckAsync(probes.Others))).ToList();
         while (others.Count > 0)
         {
-            var done = await Task.WhenAny([own, .. others.Select(other => other.Check)]).WaitAsync(cancel)
+            var done = await Task.WhenAny([own, .. others.Select(other => other.Check)]).WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
             if (!IsSilent())
             {

@@ -14,7 +14,7 @@ internal sealed class ChangeQueue<TValue>(DictionarySnapshot<TValue> seen)
     /// <summary>The maximum number of buffered changes.</summary>
     public const int ChangesMax = 10_000;
 
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private readonly Queue<(DictionarySnapshot<TValue> After, List<DictionaryChange<TValue>> Changes)> _waiting = new();
 
     /// <summary>Wakes the reader when changes are available. Repeated signals are coalesced.</summary>
@@ -52,7 +52,7 @@ internal sealed class ChangeQueue<TValue>(DictionarySnapshot<TValue> seen)
     public void End(Exception? reason) => _signal.Writer.TryComplete(reason);
 
     /// <summary>The next changes, in order; null at the end.</summary>
-    public async ValueTask<List<DictionaryChange<TValue>>?> NextAsync(CancellationToken cancel)
+    public async ValueTask<List<DictionaryChange<TValue>>?> NextAsync(CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -61,7 +61,7 @@ internal sealed class ChangeQueue<TValue>(DictionarySnapshot<TValue> seen)
                 return changes;
             }
 
-            if (!await _signal.Reader.WaitToReadAsync(cancel).ConfigureAwait(false))
+            if (!await _signal.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
             {
                 return Take(); // Changes may have arrived just before the queue was completed.
             }

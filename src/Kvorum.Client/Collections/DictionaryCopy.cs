@@ -34,7 +34,7 @@ internal sealed class DictionaryCopy<TValue>
     private readonly KvorumClient _client;
     private readonly DictionaryCodec<TValue> _codec;
     private readonly RevisionWaiters _waiters = new();
-    private readonly object _publishing = new();
+    private readonly Lock _publishing = new();
     private readonly List<ChangeQueue<TValue>> _readers = [];
     private readonly TaskCompletionSource _followed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile DictionarySnapshot<TValue> _snapshot = DictionarySnapshot<TValue>.Empty;
@@ -88,13 +88,13 @@ internal sealed class DictionaryCopy<TValue>
 
     /// <summary>Reads the entire dictionary at one revision, and replaces the local copy with the result.</summary>
     /// <exception cref="KvorumCompactedException">A compaction interrupted each of ten attempts.</exception>
-    public async Task ReadAsync(CancellationToken cancel)
+    public async Task ReadAsync(CancellationToken cancellationToken)
     {
         for (var read = 1; ; read++)
         {
             try
             {
-                await ReadOnceAsync(cancel).ConfigureAwait(false);
+                await ReadOnceAsync(cancellationToken).ConfigureAwait(false);
                 return;
             }
             catch (KvorumClientException e)
@@ -164,7 +164,8 @@ internal sealed class DictionaryCopy<TValue>
     /// interrupted, this is the limit for the whole wait instead.
     /// </param>
     /// <returns>False if the copy did not reach the revision in time, or has stopped updating.</returns>
-    public async Task<bool> ReachAsync(long revision, bool hasEvent, TimeSpan limit, CancellationToken cancel)
+    public async Task<bool> ReachAsync(
+        long revision, bool hasEvent, TimeSpan limit, CancellationToken cancellationToken)
     {
         var reached = _waiters.For(revision);
         var began = Time.GetTimestamp();
@@ -197,7 +198,7 @@ internal sealed class DictionaryCopy<TValue>
 
             if (!hasEvent && connection is { Watcher.IsOnOldEtcd: true })
             {
-                compared = await ConfirmUnlessAsync(compared, cancel).ConfigureAwait(false);
+                compared = await ConfirmUnlessAsync(compared, cancellationToken).ConfigureAwait(false);
             }
             else if (!hasEvent && connection is not null)
             {
@@ -205,8 +206,9 @@ internal sealed class DictionaryCopy<TValue>
                 _ = connection.Watcher.RequestProgressAsync();
             }
 
-            await reached.WaitAsync(pause, Time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            cancel.ThrowIfCancellationRequested();
+            await reached.WaitAsync(pause, Time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
             hasEvent = false;
             pause = pause < AskPauseMax ? 2 * pause : AskPauseMax;
         }
@@ -279,13 +281,14 @@ internal sealed class DictionaryCopy<TValue>
 
     private TimeSpan SilenceSince(long start) => Time.GetElapsedTime(Math.Max(start, Volatile.Read(ref _receivedAt)));
 
-    private async Task ReadOnceAsync(CancellationToken cancel)
+    private async Task ReadOnceAsync(CancellationToken cancellationToken)
     {
         var revision = 0L;
         var replaced = _client.ClusterReplaced;
         var update = new DictionarySnapshotBuilder<TValue>(
             DictionarySnapshot<TValue>.Empty with { Replaced = replaced }, _codec, superseded: _snapshot);
-        var all = _client.PagesAsync(_codec.Range, new ListOptions { SkipsCount = true, OnData = OnData }, cancel);
+        var all = _client.PagesAsync(
+            _codec.Range, new ListOptions { SkipsCount = true, OnData = OnData }, cancellationToken);
         await foreach (var page in all.ConfigureAwait(false))
         {
             OnData();
@@ -352,7 +355,7 @@ internal sealed class DictionaryCopy<TValue>
     /// Takes the place of a progress notification on an old etcd. If the cluster has as many keys as the snapshot, and
     /// none is newer, the snapshot is valid at the cluster's revision. Otherwise the watch has events to deliver.
     /// </summary>
-    private async Task ConfirmAsync(DictionarySnapshot<TValue> known, CancellationToken cancel)
+    private async Task ConfirmAsync(DictionarySnapshot<TValue> known, CancellationToken cancellationToken)
     {
         var newest = new ListOptions
         {
@@ -361,7 +364,7 @@ internal sealed class DictionaryCopy<TValue>
             Order = KeyOrder.ModRevision,
             IsDescending = true,
         };
-        var page = await _client.ListAsync(_codec.Range, newest, cancel).ConfigureAwait(false);
+        var page = await _client.ListAsync(_codec.Range, newest, cancellationToken).ConfigureAwait(false);
         var isSame = page.Count == known.Values.Count + known.Unreadable.Count
             && page.Items.All(item => item.ModRevision <= known.Revision);
         lock (_publishing)
@@ -377,14 +380,14 @@ internal sealed class DictionaryCopy<TValue>
     /// <summary>Confirms the copy, unless it is still the snapshot that was compared last.</summary>
     /// <returns>The snapshot that has been compared; null if the cluster could not be read.</returns>
     private async Task<DictionarySnapshot<TValue>?> ConfirmUnlessAsync(
-        DictionarySnapshot<TValue>? compared, CancellationToken cancel)
+        DictionarySnapshot<TValue>? compared, CancellationToken cancellationToken)
     {
         var known = _snapshot;
         try
         {
             if (!ReferenceEquals(known, compared))
             {
-                await ConfirmAsync(known, cancel).ConfigureAwait(false);
+                await ConfirmAsync(known, cancellationToken).ConfigureAwait(false);
             }
 
             return known;

@@ -27,7 +27,7 @@ public sealed class DistributedCounter
 
     private readonly KvorumClient _client;
     private readonly Bytes _key;
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private List<Addition> _waiting = [];
     private bool _isAdding;
 
@@ -52,9 +52,9 @@ public sealed class DistributedCounter
     /// <exception cref="KvorumUnavailableException">
     /// The cluster was unavailable or contention was too high; nothing was added.
     /// </exception>
-    public Task<long> AddAsync(long delta = 1, CancellationToken cancel = default)
+    public Task<long> AddAsync(long delta = 1, CancellationToken cancellationToken = default)
     {
-        cancel.ThrowIfCancellationRequested();
+        cancellationToken.ThrowIfCancellationRequested();
         var addition = new Addition(delta);
         bool isFirst;
         lock (_lock)
@@ -75,20 +75,21 @@ public sealed class DistributedCounter
             _ = AddWaitingAsync();
         }
 
-        return cancel.CanBeCanceled ? addition.Done.Task.MayBeAbandoned().WaitAsync(cancel) : addition.Done.Task;
+        return cancellationToken.CanBeCanceled ? addition.Done.Task.MayBeAbandoned().WaitAsync(
+            cancellationToken) : addition.Done.Task;
     }
 
     /// <summary>Reads the total, including every addition that completed before this call.</summary>
     /// <exception cref="KvorumUnreadableValueException">The key does not hold a number.</exception>
-    public async Task<long> GetAsync(CancellationToken cancel = default) =>
-        ToReading(await _client.GetAsync(_key, options: null, cancel).ConfigureAwait(false)).Number;
+    public async Task<long> GetAsync(CancellationToken cancellationToken = default) =>
+        ToReading(await _client.GetAsync(_key, options: null, cancellationToken).ConfigureAwait(false)).Number;
 
     /// <summary>Atomically reads the total and resets it to 0.</summary>
     /// <returns>The total before the reset.</returns>
-    public async Task<long> ResetAsync(CancellationToken cancel = default)
+    public async Task<long> ResetAsync(CancellationToken cancellationToken = default)
     {
         var reset = new Transaction().Then(Step.Get(_key), Step.Delete(_key));
-        var result = await _client.CommitAsync(reset, options: null, cancel).ConfigureAwait(false);
+        var result = await _client.CommitAsync(reset, options: null, cancellationToken).ConfigureAwait(false);
         return ToReading(result.Steps[0].Item).Number;
     }
 

@@ -7,19 +7,19 @@ public sealed partial class DistributedDictionary<TValue>
     /// Updates the local copy, whatever the refresh policy, so that it has every write acknowledged before this call.
     /// </summary>
     /// <exception cref="KvorumUnavailableException">The refresh timed out; the copy may be stale.</exception>
-    public async Task RefreshAsync(CancellationToken cancel = default)
+    public async Task RefreshAsync(CancellationToken cancellationToken = default)
     {
         ObjectDisposedException.ThrowIf(Volatile.Read(ref _isDisposed) != 0, this);
         if (Follows)
         {
-            await CatchUpAsync(cancel).ConfigureAwait(false);
+            await CatchUpAsync(cancellationToken).ConfigureAwait(false);
             return;
         }
 
-        await _refreshing.WaitAsync(cancel).ConfigureAwait(false);
+        await _refreshing.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            await RefreshOnceAsync(cancel).ConfigureAwait(false);
+            await RefreshOnceAsync(cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -69,7 +69,7 @@ public sealed partial class DistributedDictionary<TValue>
     /// Refreshes the local copy once: starts a watch, waits until the copy has caught up with the cluster, and stops
     /// the watch. Must not be called concurrently.
     /// </summary>
-    private async Task RefreshOnceAsync(CancellationToken cancel)
+    private async Task RefreshOnceAsync(CancellationToken cancellationToken)
     {
         var began = _client.Options.Time.GetTimestamp();
         var mustShow = Volatile.Read(ref _mustShow);
@@ -77,7 +77,7 @@ public sealed partial class DistributedDictionary<TValue>
         var following = _copy.FollowAsync(stop.Token);
         try
         {
-            await CatchUpAsync(cancel).ConfigureAwait(false);
+            await CatchUpAsync(cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -91,12 +91,12 @@ public sealed partial class DistributedDictionary<TValue>
         Volatile.Write(ref _refreshedAt, began);
     }
 
-    private async Task CatchUpAsync(CancellationToken cancel)
+    private async Task CatchUpAsync(CancellationToken cancellationToken)
     {
         var any = new ListOptions { Limit = 1, IsKeysOnly = true };
-        var newest = await _client.ListAsync(_codec.Range, any, cancel).ConfigureAwait(false);
+        var newest = await _client.ListAsync(_codec.Range, any, cancellationToken).ConfigureAwait(false);
         var limit = _client.Options.Timeout;
-        if (!await _copy.ReachAsync(newest.Revision, hasEvent: false, limit, cancel).ConfigureAwait(false))
+        if (!await _copy.ReachAsync(newest.Revision, hasEvent: false, limit, cancellationToken).ConfigureAwait(false))
         {
             throw new KvorumUnavailableException(
                 $"Dictionary '{Name}': the local copy did not reach revision {newest.Revision} within "
@@ -112,11 +112,11 @@ public sealed partial class DistributedDictionary<TValue>
     /// True if the write is known to have changed a key of this dictionary, so that the watch will deliver an event for
     /// it.
     /// </param>
-    private async Task MakeVisibleAsync(long revision, bool hasEvent, CancellationToken cancel)
+    private async Task MakeVisibleAsync(long revision, bool hasEvent, CancellationToken cancellationToken)
     {
         if (Follows)
         {
-            var isShown = await _copy.ReachAsync(revision, hasEvent, _client.Options.Timeout, cancel)
+            var isShown = await _copy.ReachAsync(revision, hasEvent, _client.Options.Timeout, cancellationToken)
                 .ConfigureAwait(false);
             if (!isShown)
             {

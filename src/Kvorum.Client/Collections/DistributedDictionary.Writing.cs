@@ -17,8 +17,8 @@ public sealed partial class DistributedDictionary<TValue>
     /// </summary>
     /// <returns>Null if the key does not exist: <c>(await prices.ReadAsync("tea"))?.Value</c>.</returns>
     /// <exception cref="KvorumUnreadableValueException">The stored value cannot be deserialized.</exception>
-    public async Task<StoredValue<TValue>?> ReadAsync(string key, CancellationToken cancel = default) =>
-        await _client.GetAsync(At(key), options: null, cancel).ConfigureAwait(false) is { } found
+    public async Task<StoredValue<TValue>?> ReadAsync(string key, CancellationToken cancellationToken = default) =>
+        await _client.GetAsync(At(key), options: null, cancellationToken).ConfigureAwait(false) is { } found
             ? _codec.Decode(found)
             : null;
 
@@ -39,18 +39,19 @@ public sealed partial class DistributedDictionary<TValue>
     /// The write failed or its outcome is unknown; see <see cref="KvorumClientException.IsSafeToRetry"/>.
     /// </exception>
     public async Task<long> SetAsync(
-        string key, TValue value, TimeSpan? ttl = null, CancellationToken cancel = default)
+        string key, TValue value, TimeSpan? ttl = null, CancellationToken cancellationToken = default)
     {
         var at = At(key);
         var left = _copy.Snapshot.Values.GetValueOrDefault(key)?.LeaseId ?? 0;
         var options = new PutOptions { Ttl = ttl };
-        var revision = await _client.PutAsync(at, _codec.Encode(value), options, cancel).ConfigureAwait(false);
+        var revision = await _client.PutAsync(at, _codec.Encode(value), options, cancellationToken)
+            .ConfigureAwait(false);
         if (ttl is null)
         {
-            await _client.RevokeDetachedLeaseAsync(at, left, cancel).ConfigureAwait(false);
+            await _client.RevokeDetachedLeaseAsync(at, left, cancellationToken).ConfigureAwait(false);
         }
 
-        await MakeVisibleAsync(revision, hasEvent: true, cancel).ConfigureAwait(false);
+        await MakeVisibleAsync(revision, hasEvent: true, cancellationToken).ConfigureAwait(false);
         return revision;
     }
 
@@ -58,42 +59,43 @@ public sealed partial class DistributedDictionary<TValue>
     /// Removes a key. Completes when the removal is durable on a majority and visible in the local copy.
     /// </summary>
     /// <returns>Whether the key existed.</returns>
-    public async Task<bool> RemoveAsync(string key, CancellationToken cancel = default)
+    public async Task<bool> RemoveAsync(string key, CancellationToken cancellationToken = default)
     {
         var at = At(key);
         var left = _copy.Snapshot.Values.GetValueOrDefault(key)?.LeaseId ?? 0;
-        var done = await _client.CommitAsync(new Transaction().Then(Step.Delete(at)), options: null, cancel)
+        var done = await _client.CommitAsync(new Transaction().Then(Step.Delete(at)), options: null, cancellationToken)
             .ConfigureAwait(false);
-        await _client.RevokeDetachedLeaseAsync(at, left, cancel).ConfigureAwait(false);
+        await _client.RevokeDetachedLeaseAsync(at, left, cancellationToken).ConfigureAwait(false);
         var wasThere = done.Steps[0].DeletedCount > 0;
-        await MakeVisibleAsync(done.Revision, wasThere, cancel).ConfigureAwait(false);
+        await MakeVisibleAsync(done.Revision, wasThere, cancellationToken).ConfigureAwait(false);
         return wasThere;
     }
 
     /// <summary>Returns the key's value, or atomically adds one if the key is missing.</summary>
     /// <returns>The stored value. Concurrent callers all get the same one.</returns>
-    public Task<TValue> GetOrAddAsync(string key, TValue value, CancellationToken cancel = default) =>
-        GetOrAddAsync(key, () => value, cancel);
+    public Task<TValue> GetOrAddAsync(string key, TValue value, CancellationToken cancellationToken = default) =>
+        GetOrAddAsync(key, () => value, cancellationToken);
 
     /// <summary>Returns the key's value, or atomically adds one if the key is missing.</summary>
     /// <param name="make">
     /// Creates the value if the key is missing. Its result is discarded if another writer adds the key first.
     /// </param>
     /// <returns>The stored value. Concurrent callers all get the same one.</returns>
-    public async Task<TValue> GetOrAddAsync(string key, Func<TValue> make, CancellationToken cancel = default)
+    public async Task<TValue> GetOrAddAsync(
+        string key, Func<TValue> make, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(make);
         var at = At(key);
-        var found = await _client.GetAsync(at, options: null, cancel).ConfigureAwait(false);
+        var found = await _client.GetAsync(at, options: null, cancellationToken).ConfigureAwait(false);
         if (found is null)
         {
             var value = make();
             var add = new Transaction()
                 .If(Condition.Missing(at)).Then(Step.Put(at, _codec.Encode(value))).Else(Step.Get(at));
-            var done = await _client.CommitAsync(add, options: null, cancel).ConfigureAwait(false);
+            var done = await _client.CommitAsync(add, options: null, cancellationToken).ConfigureAwait(false);
             if (done.Succeeded)
             {
-                await MakeVisibleAsync(done.Revision, hasEvent: true, cancel).ConfigureAwait(false);
+                await MakeVisibleAsync(done.Revision, hasEvent: true, cancellationToken).ConfigureAwait(false);
                 return value;
             }
 
@@ -101,7 +103,7 @@ public sealed partial class DistributedDictionary<TValue>
             // key again in that case.
             found = done.Steps.Count > 0
                 ? done.Steps[0].Item
-                : await _client.GetAsync(at, options: null, cancel).ConfigureAwait(false);
+                : await _client.GetAsync(at, options: null, cancellationToken).ConfigureAwait(false);
             if (found is null)
             {
                 throw new KvorumUnavailableException($"Key '{at}' was removed before it could be read.");
@@ -109,7 +111,7 @@ public sealed partial class DistributedDictionary<TValue>
         }
 
         var there = _codec.Decode(found);
-        await MakeVisibleAsync(there.Revision, hasEvent: true, cancel).ConfigureAwait(false);
+        await MakeVisibleAsync(there.Revision, hasEvent: true, cancellationToken).ConfigureAwait(false);
         return there.Value;
     }
 
@@ -126,7 +128,8 @@ public sealed partial class DistributedDictionary<TValue>
     /// <exception cref="KvorumOutcomeUnknownException">
     /// The update may have been applied, or may still be, so a retry can apply it twice.
     /// </exception>
-    public Task<TValue> UpdateAsync(string key, Func<TValue, TValue> change, CancellationToken cancel = default)
+    public Task<TValue> UpdateAsync(
+        string key, Func<TValue, TValue> change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
         return ReplaceAsync(
@@ -134,16 +137,16 @@ public sealed partial class DistributedDictionary<TValue>
             found => found is not null
                 ? change(found.Value)
                 : throw new KeyNotFoundException($"Dictionary '{Name}' has no key '{key}' to update."),
-            cancel);
+            cancellationToken);
     }
 
     /// <summary>Like <see cref="UpdateAsync"/>, but adds the key if it is missing.</summary>
     /// <param name="added">The value for a missing key.</param>
     public Task<TValue> AddOrUpdateAsync(
-        string key, TValue added, Func<TValue, TValue> change, CancellationToken cancel = default)
+        string key, TValue added, Func<TValue, TValue> change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
-        return ReplaceAsync(key, found => found is null ? added : change(found.Value), cancel);
+        return ReplaceAsync(key, found => found is null ? added : change(found.Value), cancellationToken);
     }
 
     /// <summary>
@@ -159,12 +162,13 @@ public sealed partial class DistributedDictionary<TValue>
     /// </code>
     /// </example>
     /// <returns><see cref="TransactionResult.Succeeded"/> says whether the conditions held.</returns>
-    public async Task<TransactionResult> CommitAsync(Transaction transaction, CancellationToken cancel = default)
+    public async Task<TransactionResult> CommitAsync(
+        Transaction transaction, CancellationToken cancellationToken = default)
     {
-        var done = await _client.CommitAsync(transaction, options: null, cancel).ConfigureAwait(false);
+        var done = await _client.CommitAsync(transaction, options: null, cancellationToken).ConfigureAwait(false);
         if (HasWrites(done.Succeeded ? transaction.Message.Success : transaction.Message.Failure))
         {
-            await MakeVisibleAsync(done.Revision, hasEvent: false, cancel).ConfigureAwait(false);
+            await MakeVisibleAsync(done.Revision, hasEvent: false, cancellationToken).ConfigureAwait(false);
         }
 
         return done;
@@ -200,25 +204,26 @@ public sealed partial class DistributedDictionary<TValue>
         steps.Any(step => step.RequestCase is not V3.RequestOp.RequestOneofCase.RequestRange);
 
     private async Task<TValue> ReplaceAsync(
-        string key, Func<StoredValue<TValue>?, TValue> next, CancellationToken cancel)
+        string key, Func<StoredValue<TValue>?, TValue> next, CancellationToken cancellationToken)
     {
         var at = At(key);
         for (var update = 1; update <= UpdatesMax; update++)
         {
-            var found = await _client.GetAsync(at, options: null, cancel).ConfigureAwait(false);
+            var found = await _client.GetAsync(at, options: null, cancellationToken).ConfigureAwait(false);
             var value = next(found is null ? null : _codec.Decode(found));
             var replace = new Transaction()
                 .If(Condition.ModRevision(at, found?.ModRevision ?? 0))
                 .Then(Step.Put(at, _codec.Encode(value), found?.LeaseId ?? 0));
-            var done = await _client.CommitAsync(replace, options: null, cancel).ConfigureAwait(false);
+            var done = await _client.CommitAsync(replace, options: null, cancellationToken).ConfigureAwait(false);
             if (done.Succeeded)
             {
-                await MakeVisibleAsync(done.Revision, hasEvent: true, cancel).ConfigureAwait(false);
+                await MakeVisibleAsync(done.Revision, hasEvent: true, cancellationToken).ConfigureAwait(false);
                 return value;
             }
 
             var pauseMs = Random.Shared.Next(Math.Min(1 << Math.Min(update, 10), UpdatePauseMsMax));
-            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), _client.Options.Time, cancel).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), _client.Options.Time, cancellationToken)
+                .ConfigureAwait(false);
         }
 
         throw new KvorumContentionException(

@@ -90,25 +90,26 @@ public sealed partial class DistributedDictionary<TValue>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
     public static Task<DistributedDictionary<TValue>> OpenAsync(
-        KvorumClient client, string name, RefreshPolicy refresh = default, CancellationToken cancel = default) =>
-        OpenAsync(client, name, new JsonValueSerializer<TValue>(), refresh, cancel);
+        KvorumClient client, string name, RefreshPolicy refresh = default,
+        CancellationToken cancellationToken = default) =>
+        OpenAsync(client, name, new JsonValueSerializer<TValue>(), refresh, cancellationToken);
 
     /// <summary>Opens a dictionary with source-generated JSON metadata, for trimmed and AOT applications.</summary>
     /// <param name="type">The metadata of the value type, such as <c>ShopJson.Default.Price</c>.</param>
     public static Task<DistributedDictionary<TValue>> OpenAsync(
         KvorumClient client, string name, JsonTypeInfo<TValue> type, RefreshPolicy refresh = default,
-        CancellationToken cancel = default) =>
-        OpenAsync(client, name, new JsonValueSerializer<TValue>(type), refresh, cancel);
+        CancellationToken cancellationToken = default) =>
+        OpenAsync(client, name, new JsonValueSerializer<TValue>(type), refresh, cancellationToken);
 
     /// <summary>Opens a dictionary with a custom serializer.</summary>
     public static async Task<DistributedDictionary<TValue>> OpenAsync(
         KvorumClient client, string name, IValueSerializer<TValue> serializer, RefreshPolicy refresh = default,
-        CancellationToken cancel = default)
+        CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(client);
         var codec = new DictionaryCodec<TValue>(name, serializer, client.ChangedValues);
         var opened = new DistributedDictionary<TValue>(client, codec, refresh);
-        await opened.BeginAsync(cancel).ConfigureAwait(false);
+        await opened.BeginAsync(cancellationToken).ConfigureAwait(false);
         return opened;
     }
 
@@ -148,12 +149,12 @@ public sealed partial class DistributedDictionary<TValue>
     /// </remarks>
     /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
     public async IAsyncEnumerable<DictionaryChange<TValue>> Changes(
-        bool beginsWithAll = false, [EnumeratorCancellation] CancellationToken cancel = default)
+        bool beginsWithAll = false, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         var reader = _copy.Subscribe(beginsWithAll);
         try
         {
-            while (await reader.NextAsync(cancel).ConfigureAwait(false) is { } changes)
+            while (await reader.NextAsync(cancellationToken).ConfigureAwait(false) is { } changes)
             {
                 foreach (var change in changes)
                 {
@@ -198,22 +199,22 @@ public sealed partial class DistributedDictionary<TValue>
     /// <inheritdoc cref="DisposeAsync"/>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    private async Task BeginAsync(CancellationToken cancel)
+    private async Task BeginAsync(CancellationToken cancellationToken)
     {
         _refreshedAt = _client.Options.Time.GetTimestamp();
-        await _copy.ReadAsync(cancel).ConfigureAwait(false);
+        await _copy.ReadAsync(cancellationToken).ConfigureAwait(false);
         if (!Follows)
         {
             return;
         }
 
         _following = _copy.FollowAsync(_stop.Token);
-        await _copy.Followed.WaitAsync(_client.Options.Timeout, _client.Options.Time, cancel)
+        await _copy.Followed.WaitAsync(_client.Options.Timeout, _client.Options.Time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (cancel.IsCancellationRequested)
+        if (cancellationToken.IsCancellationRequested)
         {
             await DisposeAsync().ConfigureAwait(false);
-            cancel.ThrowIfCancellationRequested();
+            cancellationToken.ThrowIfCancellationRequested();
         }
     }
 }

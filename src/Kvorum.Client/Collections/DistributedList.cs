@@ -55,15 +55,16 @@ public sealed class DistributedList<T>
 
     /// <summary>Appends an item. Completes when a majority of the nodes has it on disk.</summary>
     /// <returns>The item's position.</returns>
-    public Task<ListPosition> AppendAsync(T item, CancellationToken cancel = default) => AppendAsync([item], cancel);
+    public Task<ListPosition> AppendAsync(T item, CancellationToken cancellationToken = default) =>
+        AppendAsync([item], cancellationToken);
 
     /// <summary>Atomically appends 1 to 128 items, adjacent and in this order.</summary>
     /// <returns>The first item's position.</returns>
-    public async Task<ListPosition> AppendAsync(IReadOnlyList<T> items, CancellationToken cancel = default)
+    public async Task<ListPosition> AppendAsync(IReadOnlyList<T> items, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(items);
         var append = ItemKeys.Append(_prefix, [.. items.Select(_codec.Encode)]);
-        var result = await _client.CommitAsync(append, options: null, cancel).ConfigureAwait(false);
+        var result = await _client.CommitAsync(append, options: null, cancellationToken).ConfigureAwait(false);
         return new ListPosition(result.Revision, 0);
     }
 
@@ -71,12 +72,12 @@ public sealed class DistributedList<T>
     /// <exception cref="KvorumUnreadableValueException">
     /// An item cannot be deserialized; the message names its key.
     /// </exception>
-    public async Task<IReadOnlyList<ListItem<T>>> ReadAsync(CancellationToken cancel = default) =>
-        (await ReadAsync(after: null, mayResume: false, cancel).ConfigureAwait(false)).Items;
+    public async Task<IReadOnlyList<ListItem<T>>> ReadAsync(CancellationToken cancellationToken = default) =>
+        (await ReadAsync(after: null, mayResume: false, cancellationToken).ConfigureAwait(false)).Items;
 
     /// <summary>Counts the items, by reading their keys.</summary>
-    public async Task<long> CountAsync(CancellationToken cancel = default) =>
-        (await _keys.CountAsync(cancel).ConfigureAwait(false)).Count;
+    public async Task<long> CountAsync(CancellationToken cancellationToken = default) =>
+        (await _keys.CountAsync(cancellationToken).ConfigureAwait(false)).Count;
 
     /// <summary>
     /// Reads the list, yields the items after a position in order, and then yields new items as they are appended,
@@ -94,14 +95,15 @@ public sealed class DistributedList<T>
     /// The cluster was restored or replaced: yielded items may be gone, and positions may repeat.
     /// </exception>
     public async IAsyncEnumerable<ListItem<T>> FollowAsync(
-        ListPosition? after = null, [EnumeratorCancellation] CancellationToken cancel = default)
+        ListPosition? after = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         var last = after;
         var replaced = CancellationToken.None;
         while (true)
         {
             var (items, revision) = await _client
-                .ThroughOutagesAsync(() => ReadAsync(last, mayResume: true, cancel), cancel).ConfigureAwait(false);
+                .ThroughOutagesAsync(() => ReadAsync(last, mayResume: true, cancellationToken), cancellationToken)
+                .ConfigureAwait(false);
             replaced = !replaced.IsCancellationRequested
                 ? _client.ClusterReplaced
                 : throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
@@ -118,7 +120,7 @@ public sealed class DistributedList<T>
                 Replaced = replaced,
                 SurvivesCompaction = true,
             };
-            await using var changes = _client.Watch(_range, options).GetAsyncEnumerator(cancel);
+            await using var changes = _client.Watch(_range, options).GetAsyncEnumerator(cancellationToken);
             while (await NextAsync(changes).ConfigureAwait(false) is { } batch)
             {
                 foreach (var item in batch)
@@ -132,10 +134,11 @@ public sealed class DistributedList<T>
 
     /// <summary>Removes an item.</summary>
     /// <returns>Whether this list had the item.</returns>
-    public Task<bool> RemoveAsync(ListItem<T> item, CancellationToken cancel = default)
+    public Task<bool> RemoveAsync(ListItem<T> item, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(item);
-        return IsOwn(item.Key) ? _client.DeleteAsync(item.Key, options: null, cancel) : Task.FromResult(false);
+        return IsOwn(item.Key) ? _client.DeleteAsync(
+            item.Key, options: null, cancellationToken) : Task.FromResult(false);
     }
 
     /// <summary>
@@ -143,17 +146,17 @@ public sealed class DistributedList<T>
     /// several writes, oldest items first, if it is appended to meanwhile or shares its prefix with many collections.
     /// </summary>
     /// <returns>The number of items removed.</returns>
-    public Task<long> ClearAsync(CancellationToken cancel = default) => _keys.ClearAsync(cancel);
+    public Task<long> ClearAsync(CancellationToken cancellationToken = default) => _keys.ClearAsync(cancellationToken);
 
     /// <param name="mayResume">
     /// Whether to continue if a compaction interrupts the read. Items never change, so the only difference is that
     /// items removed in the meantime are missing.
     /// </param>
     private async Task<(IReadOnlyList<ListItem<T>> Items, long Revision)> ReadAsync(
-        ListPosition? after, bool mayResume, CancellationToken cancel)
+        ListPosition? after, bool mayResume, CancellationToken cancellationToken)
     {
         var found = new List<ListItem<T>>();
-        var revision = await _keys.ReadAsync(Add, mayResume, cancel).ConfigureAwait(false);
+        var revision = await _keys.ReadAsync(Add, mayResume, cancellationToken).ConfigureAwait(false);
         return (InOrder(found), revision);
 
         void Add(KeyValue item)

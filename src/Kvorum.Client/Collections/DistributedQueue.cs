@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization.Metadata;
@@ -104,19 +103,19 @@ public sealed class DistributedQueue<T>
     }
 
     /// <summary>Why a running worker of this object cannot work; otherwise null. For health checks.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public string? WorkerProblem => _workers.Keys.Select(worker => worker.Problem).OfType<string>().FirstOrDefault();
+    internal string? WorkerProblem => _workers.Keys.Select(worker => worker.Problem).OfType<string>().FirstOrDefault();
 
     /// <summary>Adds an item at the end. Completes when a majority of the nodes has it on disk.</summary>
-    public Task EnqueueAsync(T item, CancellationToken cancel = default) => EnqueueAsync([item], cancel);
+    public Task EnqueueAsync(T item, CancellationToken cancellationToken = default) =>
+        EnqueueAsync([item], cancellationToken);
 
     /// <summary>Atomically adds 1 to 128 items at the end, in this order.</summary>
-    public Task EnqueueAsync(IReadOnlyList<T> items, CancellationToken cancel = default)
+    public Task EnqueueAsync(IReadOnlyList<T> items, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(items);
         ArgumentOutOfRangeException.ThrowIfZero(items.Count, nameof(items));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(items.Count, ItemKeys.AppendMax, nameof(items));
-        return _writer.AppendAsync([.. items.Select(_codec.Encode)], cancel);
+        return _writer.AppendAsync([.. items.Select(_codec.Encode)], cancellationToken);
     }
 
     /// <summary>
@@ -126,15 +125,16 @@ public sealed class DistributedQueue<T>
     /// <exception cref="KvorumUnreadableValueException">
     /// The first item cannot be deserialized, and <see cref="AttemptsMax"/> is null. That counts as a failed attempt.
     /// </exception>
-    public Task<T> DequeueAsync(CancellationToken cancel = default) => _consumer.DequeueAsync(cancel);
+    public Task<T> DequeueAsync(CancellationToken cancellationToken = default) =>
+        _consumer.DequeueAsync(cancellationToken);
 
     /// <summary>Removes and returns the first item, if there is one. Delivers at most once.</summary>
     /// <exception cref="KvorumUnreadableValueException">
     /// The first item cannot be deserialized, and <see cref="AttemptsMax"/> is null. That counts as a failed attempt.
     /// </exception>
-    public async Task<(bool Found, T? Item)> TryDequeueAsync(CancellationToken cancel = default)
+    public async Task<(bool Found, T? Item)> TryDequeueAsync(CancellationToken cancellationToken = default)
     {
-        var (item, empty) = await _consumer.TryDequeueAsync(cancel).ConfigureAwait(false);
+        var (item, empty) = await _consumer.TryDequeueAsync(cancellationToken).ConfigureAwait(false);
         return (empty is null, item);
     }
 
@@ -144,7 +144,7 @@ public sealed class DistributedQueue<T>
     /// </summary>
     /// <example>
     /// <code>
-    /// await using var job = await jobs.TakeAsync(cancel);
+    /// await using var job = await jobs.TakeAsync(cancellationToken);
     /// await WorkAsync(job.Value, job.Lost);
     /// await job.CompleteAsync();
     /// </code>
@@ -152,8 +152,8 @@ public sealed class DistributedQueue<T>
     /// <exception cref="KvorumUnreadableValueException">
     /// The first item cannot be deserialized, and <see cref="AttemptsMax"/> is null. That counts as a failed attempt.
     /// </exception>
-    public Task<TakenItem<T>> TakeAsync(CancellationToken cancel = default) =>
-        _consumer.TakeAsync(_ttl, onIdle: null, isStopping: static () => false, cancel);
+    public Task<TakenItem<T>> TakeAsync(CancellationToken cancellationToken = default) =>
+        _consumer.TakeAsync(_ttl, onIdle: null, isStopping: static () => false, cancellationToken);
 
     /// <summary>
     /// Runs a handler for each item, at least once, until the token or <see cref="Stopping"/> is cancelled. Then waits
@@ -200,8 +200,8 @@ public sealed class DistributedQueue<T>
     }
 
     /// <summary>Counts the items, including those that are taken or delayed, but no dead letters.</summary>
-    public Task<long> CountAsync(CancellationToken cancel = default) =>
-        QueueKeys.CountAsync(_client, _keys.Items, cancel);
+    public Task<long> CountAsync(CancellationToken cancellationToken = default) =>
+        QueueKeys.CountAsync(_client, _keys.Items, cancellationToken);
 
     /// <summary>Yields the dead letters at a single revision, in no particular order.</summary>
     public async IAsyncEnumerable<DeadLetter<T>> ReadDeadLettersAsync(
@@ -236,12 +236,12 @@ public sealed class DistributedQueue<T>
         return isRequeued;
     }
 
-    private async Task RunAsync(QueueWorker<T> worker, CancellationToken cancel)
+    private async Task RunAsync(QueueWorker<T> worker, CancellationToken cancellationToken)
     {
         _workers[worker] = true;
         try
         {
-            await worker.RunAsync(Stopping, cancel).ConfigureAwait(false);
+            await worker.RunAsync(Stopping, cancellationToken).ConfigureAwait(false);
         }
         finally
         {

@@ -65,10 +65,10 @@ public sealed class DistributedSet<T>
 
     /// <summary>Adds a member.</summary>
     /// <returns>True if the member was added; false if it was already present.</returns>
-    public async Task<bool> AddAsync(T member, CancellationToken cancel = default)
+    public async Task<bool> AddAsync(T member, CancellationToken cancellationToken = default)
     {
         var keys = KeysOf(member, isStored: true);
-        if (await FindMarkedAsync(keys, cancel).ConfigureAwait(false) is not [])
+        if (await FindMarkedAsync(keys, cancellationToken).ConfigureAwait(false) is not [])
         {
             return false;
         }
@@ -77,23 +77,23 @@ public sealed class DistributedSet<T>
         var add = new Transaction().If(Condition.Missing(key)).Then(Step.Put(key, omitsFields ? Exact : ""));
         if (former is null)
         {
-            return (await CommitAsync(add, cancel).ConfigureAwait(false)).Succeeded;
+            return (await CommitAsync(add, cancellationToken).ConfigureAwait(false)).Succeeded;
         }
 
-        var result = await CommitAsync(IfStored(former).Else(Step.Run(add)), cancel).ConfigureAwait(false);
+        var result = await CommitAsync(IfStored(former).Else(Step.Run(add)), cancellationToken).ConfigureAwait(false);
         return result.Steps is [{ Inner.Succeeded: true }];
     }
 
     /// <summary>Removes a member.</summary>
     /// <returns>Whether the member was present.</returns>
-    public Task<bool> RemoveAsync(T member, CancellationToken cancel = default) =>
-        RemoveKeysAsync(KeysOf(member, isStored: false), cancel);
+    public Task<bool> RemoveAsync(T member, CancellationToken cancellationToken = default) =>
+        RemoveKeysAsync(KeysOf(member, isStored: false), cancellationToken);
 
     /// <summary>Whether the set contains a member.</summary>
-    public async Task<bool> ContainsAsync(T member, CancellationToken cancel = default)
+    public async Task<bool> ContainsAsync(T member, CancellationToken cancellationToken = default)
     {
         var keys = KeysOf(member, isStored: false);
-        if (await FindMarkedAsync(keys, cancel).ConfigureAwait(false) is not [])
+        if (await FindMarkedAsync(keys, cancellationToken).ConfigureAwait(false) is not [])
         {
             return true;
         }
@@ -101,25 +101,27 @@ public sealed class DistributedSet<T>
         var (key, former, _) = keys;
         if (former is null)
         {
-            return await _client.CountAsync(KeyRange.Of(key), options: null, cancel).ConfigureAwait(false) > 0;
+            return await _client.CountAsync(
+                KeyRange.Of(key), options: null, cancellationToken).ConfigureAwait(false) > 0;
         }
 
-        var result = await CommitAsync(IfStored(former).Else(Step.Get(key)), cancel).ConfigureAwait(false);
+        var result = await CommitAsync(IfStored(former).Else(Step.Get(key)), cancellationToken).ConfigureAwait(false);
         return result.Succeeded || result.Steps[0].Item is not null;
     }
 
     /// <summary>Counts the members. With JSON, that reads them.</summary>
-    public async Task<long> CountAsync(CancellationToken cancel = default) => _jsonKeys is null
-        ? await _client.CountAsync(_range, options: null, cancel).ConfigureAwait(false)
-        : (await _jsonKeys.CountAsync(cancel).ConfigureAwait(false)).Count;
+    public async Task<long> CountAsync(CancellationToken cancellationToken = default) => _jsonKeys is null
+        ? await _client.CountAsync(_range, options: null, cancellationToken).ConfigureAwait(false)
+        : (await _jsonKeys.CountAsync(cancellationToken).ConfigureAwait(false)).Count;
 
     /// <summary>Yields all members at a single revision, ordered by their serialized bytes.</summary>
     /// <exception cref="KvorumUnreadableValueException">
     /// A member cannot be deserialized; the message names its key.
     /// </exception>
-    public async IAsyncEnumerable<T> ReadAsync([EnumeratorCancellation] CancellationToken cancel = default)
+    public async IAsyncEnumerable<T> ReadAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        var pages = _client.PagesAsync(_range, new ListOptions { IsKeysOnly = true, SkipsCount = true }, cancel);
+        var pages = _client.PagesAsync(
+            _range, new ListOptions { IsKeysOnly = true, SkipsCount = true }, cancellationToken);
         await foreach (var page in pages.ConfigureAwait(false))
         {
             foreach (var item in page.Items.Where(item => _jsonKeys is null || IsJsonMember(item.Key)))
@@ -134,8 +136,8 @@ public sealed class DistributedSet<T>
     /// writes if members are added meanwhile, or if it shares its prefix with many collections.
     /// </summary>
     /// <returns>The number of members removed.</returns>
-    public Task<long> ClearAsync(CancellationToken cancel = default) =>
-        _jsonKeys?.ClearAsync(cancel) ?? _client.DeleteAsync(_range, options: null, cancel);
+    public Task<long> ClearAsync(CancellationToken cancellationToken = default) =>
+        _jsonKeys?.ClearAsync(cancellationToken) ?? _client.DeleteAsync(_range, options: null, cancellationToken);
 
     /// <summary>
     /// Starts a transaction with the condition that this key exists and has an empty value, which is how releases up to
@@ -148,13 +150,13 @@ public sealed class DistributedSet<T>
     /// marked as not serialized in the key. Such a field may hold a secret, so each key is checked with a separate
     /// read. Using the keys as conditions of a write would record them in the cluster's log.
     /// </summary>
-    private async Task<List<Bytes>> FindMarkedAsync(MemberBytes keys, CancellationToken cancel)
+    private async Task<List<Bytes>> FindMarkedAsync(MemberBytes keys, CancellationToken cancellationToken)
     {
         List<Bytes> found = [];
         foreach (var key in keys.Marked.Distinct())
         {
             if (key != keys.Bytes && key.Length <= ExactJson<T>.KeyBytesMax
-                && await _client.GetAsync(key, options: null, cancel).ConfigureAwait(false) is not null)
+                && await _client.GetAsync(key, options: null, cancellationToken).ConfigureAwait(false) is not null)
             {
                 found.Add(key);
             }
@@ -163,23 +165,24 @@ public sealed class DistributedSet<T>
         return found;
     }
 
-    private async Task<bool> RemoveKeysAsync(MemberBytes keys, CancellationToken cancel)
+    private async Task<bool> RemoveKeysAsync(MemberBytes keys, CancellationToken cancellationToken)
     {
-        var marked = await FindMarkedAsync(keys, cancel).ConfigureAwait(false);
+        var marked = await FindMarkedAsync(keys, cancellationToken).ConfigureAwait(false);
         if (keys.Former is null && marked.Count == 0)
         {
-            return await _client.DeleteAsync(keys.Bytes, options: null, cancel).ConfigureAwait(false);
+            return await _client.DeleteAsync(keys.Bytes, options: null, cancellationToken).ConfigureAwait(false);
         }
 
         Step[] deletes = [.. marked.Append(keys.Bytes).Select(key => Step.Delete(key))];
         var remove = keys.Former is { } former
             ? IfStored(former).Then(Step.Delete(former)).Then(deletes).Else(deletes)
             : new Transaction().Then(deletes);
-        return (await CommitAsync(remove, cancel).ConfigureAwait(false)).Steps.Any(step => step.DeletedCount > 0);
+        return (await CommitAsync(
+            remove, cancellationToken).ConfigureAwait(false)).Steps.Any(step => step.DeletedCount > 0);
     }
 
-    private Task<TransactionResult> CommitAsync(Transaction transaction, CancellationToken cancel) =>
-        _client.CommitAsync(transaction, options: null, cancel);
+    private Task<TransactionResult> CommitAsync(Transaction transaction, CancellationToken cancellationToken) =>
+        _client.CommitAsync(transaction, options: null, cancellationToken);
 
     private MemberBytes KeysOf(T member, bool isStored)
     {

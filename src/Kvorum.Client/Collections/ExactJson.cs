@@ -92,7 +92,7 @@ internal sealed class ExactJson<T>
             type.OnSerializing = _ => throw new NotSupportedException($"{type.Type} holds no data.");
         }
 
-        foreach (var member in type.Properties.Where(member => JsonMembers.IsMarked(type, member)))
+        foreach (var member in type.Properties.Where(member => JsonMembers.IsMarked(member)))
         {
             // Only fields need this check. A property is written even if it has an attribute such as
             // [IgnoreDataMember], so the normal serialization, which runs before this one, has already read it.

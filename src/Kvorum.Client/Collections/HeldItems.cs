@@ -18,7 +18,7 @@ internal sealed class HeldItems(KvorumClient client)
     /// <param name="hasOthers">Whether other items are available, in which case leases are polled less often.</param>
     /// <returns>The abandoned items, and the delay until the next check.</returns>
     public async Task<(List<KeyValue> Items, TimeSpan? Wait)> FindAbandonedAsync(
-        KeyValue[] held, bool hasOthers, CancellationToken cancel)
+        KeyValue[] held, bool hasOthers, CancellationToken cancellationToken)
     {
         var known = Volatile.Read(ref _leases);
         var leases = new Dictionary<long, long?>();
@@ -31,7 +31,7 @@ internal sealed class HeldItems(KvorumClient client)
             var seen = known.GetValueOrDefault(lease, now);
             if (seen is { } at && (known.ContainsKey(lease) ? client.Time.GetElapsedTime(at) >= interval : !hasOthers))
             {
-                var state = await client.FindLeaseAsync(lease, options: null, cancel).ConfigureAwait(false);
+                var state = await client.FindLeaseAsync(lease, options: null, cancellationToken).ConfigureAwait(false);
                 seen = state is null ? null : now;
             }
 

@@ -16,7 +16,7 @@ internal static class JsonContracts
         // If the caller built or modified the contract by hand, return it unchanged. The extended contract is created
         // from the serializer options, so it would lack the caller's changes.
         return given.Options.TypeInfoResolver is { } resolver
-            && Try(() => given.Options.GetTypeInfo(typeof(T))) == given
+            && Try(() => given.Options.GetTypeInfo<T>()) == given
             // If including fields fails, try without them: a field's JSON name may clash with another member's.
             ? Try(() => Create(hasFields: true)) ?? Try(() => Create(hasFields: false)) ?? given
             : given;
@@ -32,7 +32,7 @@ internal static class JsonContracts
             options.Converters.Add(untyped);
             configure?.Invoke(options);
             options.MakeReadOnly();
-            var extended = (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T));
+            var extended = options.GetTypeInfo<T>();
             untyped.IsActive = true;
             return extended;
         }
@@ -77,7 +77,7 @@ internal static class JsonContracts
             {
                 type.Properties.Remove(field);
             }
-            else if (field.Set is { } set && JsonMembers.IsMarked(type, field))
+            else if (field.Set is { } set && JsonMembers.IsMarked(field))
             {
                 // This field is marked as not serialized, but release 0.4 stored such fields, and the stored elements
                 // of sets contain them with default values. When a default value is read, keep the field's initial

@@ -42,15 +42,16 @@ internal static class JsonMembers
             is not { Kind: JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary });
 
     /// <summary>Whether the member is marked as not serialized.</summary>
-    public static bool IsMarked(JsonTypeInfo type, JsonPropertyInfo member) =>
-        DeclarationOf(type, member) is { } declared && IsMarked(declared);
+    public static bool IsMarked(JsonPropertyInfo member) =>
+        member.AttributeProvider is MemberInfo declared && IsMarked(declared);
 
     /// <summary>
     /// Whether the member is marked as not serialized only for other serializers, and <c>[JsonInclude]</c> does not
     /// confirm that this one should store it.
     /// </summary>
-    public static bool IsMarkedForOthers(JsonTypeInfo type, JsonPropertyInfo member) =>
-        DeclarationOf(type, member) is { } declared && !declared.IsDefined(typeof(JsonIncludeAttribute), inherit: false)
+    public static bool IsMarkedForOthers(JsonPropertyInfo member) =>
+        member.AttributeProvider is MemberInfo declared
+        && !declared.IsDefined(typeof(JsonIncludeAttribute), inherit: false)
         && DeclaredBy(declared.DeclaringType).Where(one => one.Name == $"<{declared.Name}>k__BackingField")
             .Append(declared).Any(one => one.GetCustomAttributes(inherit: false).Any(IsMarkOfOthers));
 
@@ -63,19 +64,15 @@ internal static class JsonMembers
             ? property.PropertyType == typeof(object) || IsIgnored(type, property)
             : one is FieldInfo && IsMarked(type.Type, one.Name))]);
 
-    public static string NameOf(JsonTypeInfo type, JsonPropertyInfo member) =>
-        DeclarationOf(type, member)?.Name ?? member.Name;
+    public static string NameOf(JsonPropertyInfo member) =>
+        (member.AttributeProvider as MemberInfo)?.Name ?? member.Name;
 
     /// <summary>Whether the compiler wrote the property's getter, which then only returns a field.</summary>
     public static bool IsAutomatic(PropertyInfo property) =>
         property.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) is true;
 
-    /// <summary>Whether the type is declared <c>closed</c>. Runtimes before .NET 11 lack the attribute.</summary>
-    public static bool IsClosed(Type type) =>
-        type.CustomAttributes.Any(mark => mark.AttributeType.Name is "IsClosedTypeAttribute");
-
-    /// <summary>Whether the type is a C# union. Runtimes before .NET 11 lack this kind of contract.</summary>
-    public static bool IsUnion(JsonTypeInfo type) => $"{type.Kind}" is "Union";
+    /// <summary>Whether the type is declared <c>closed</c>.</summary>
+    public static bool IsClosed(Type type) => type.IsDefined(typeof(IsClosedTypeAttribute), inherit: false);
 
     /// <summary>Whether the value is an F# option that holds null, which has the same JSON as an empty one.</summary>
     public static bool IsSomeNull(Type declared, object? value) => value is not null && declared.IsGenericType
@@ -143,7 +140,7 @@ internal static class JsonMembers
     /// </summary>
     private static bool HoldsState(JsonTypeInfo type, JsonPropertyInfo property)
     {
-        var declared = DeclarationOf(type, property);
+        var declared = property.AttributeProvider as MemberInfo;
         var name = declared?.Name;
         var shown = property.PropertyType;
         var isObject = !shown.IsValueType && shown != typeof(string) && shown != typeof(object);
@@ -154,16 +151,6 @@ internal static class JsonMembers
                 && field.Name[0] is not '<'
                 && (field.FieldType.IsValueType ? setsNothing : isObject && field.FieldType.IsAssignableTo(shown))));
     }
-
-    /// <summary>
-    /// Finds the field or property behind a JSON member. On .NET 8, source-generated metadata has no
-    /// <c>AttributeProvider</c>, so the member is then found by its JSON name.
-    /// </summary>
-    private static MemberInfo? DeclarationOf(JsonTypeInfo type, JsonPropertyInfo member) =>
-        member.AttributeProvider as MemberInfo ?? DeclaredBy(type.Type).FirstOrDefault(one =>
-            one is FieldInfo { IsPublic: true } or PropertyInfo
-            && member.Name == (one.GetCustomAttribute<JsonPropertyNameAttribute>()?.Name
-                ?? type.Options.PropertyNamingPolicy?.ConvertName(one.Name) ?? one.Name));
 
     private static bool IsMarked(Type type, string name) =>
         DeclaredBy(type).Any(member => AreRelated(member.Name, name) && IsMarked(member));
@@ -181,7 +168,7 @@ internal static class JsonMembers
             || mark.GetType().Name is "IgnoreDataMemberAttribute" or "JsonIgnoreAttribute");
 
     private static bool IsIgnored(JsonTypeInfo type, PropertyInfo member) => IsMarked(member)
-        && !type.Properties.Any(written => written.Get is not null && NameOf(type, written) == member.Name);
+        && !type.Properties.Any(written => written.Get is not null && NameOf(written) == member.Name);
 
     /// <summary>
     /// Whether two names match as a property and its backing field do: <c>Name</c> matches <c>_name</c>, <c>m_name</c>

@@ -131,19 +131,11 @@ internal sealed partial class JsonRecording
     }
 
     /// <summary>
-    /// Returns a line feed followed by the writer's current indentation. The indentation is taken from sample output,
-    /// because the writer's options in .NET 8 do not expose it.
+    /// Returns a line feed followed by the writer's current indentation. It ignores the option <c>NewLine</c>, because
+    /// these bytes identify stored set members.
     /// </summary>
-    private static string LineStartOf(Utf8JsonWriter output)
-    {
-        var sample = new ArrayBufferWriter<byte>();
-        using var writer = new Utf8JsonWriter(sample, output.Options);
-        writer.WriteStartArray();
-        writer.WriteNumberValue(0);
-        writer.Flush();
-        var level = Encoding.UTF8.GetString(sample.WrittenSpan).Split('\n')[1].TrimEnd('0');
-        return $"\n{string.Concat(Enumerable.Repeat(level, output.CurrentDepth))}";
-    }
+    private static string LineStartOf(Utf8JsonWriter output) =>
+        "\n" + new string(output.Options.IndentCharacter, output.Options.IndentSize * output.CurrentDepth);
 
     private bool Mark(string name, bool isWritten)
     {

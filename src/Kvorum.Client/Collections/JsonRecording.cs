@@ -169,13 +169,12 @@ internal sealed partial class JsonRecording(
     /// <summary>Observes unions, and the collections that JSON may not restore, wherever a value has them.</summary>
     private static void ObserveOthers(JsonTypeInfo type, Action<Type> onUnion)
     {
-        if (JsonMembers.IsUnion(type))
+        if (type.Kind is JsonTypeInfoKind.Union)
         {
             onUnion(type.Type);
         }
 
-        // Collections have callbacks from .NET 9.
-        if (type.Kind is JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary && Environment.Version.Major >= 9
+        if (type.Kind is JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary
             && (JsonMembers.IsStack(type.Type) || JsonMembers.IsSorted(type.Type)
                 || JsonMembers.OwnDataOf(type.Type).Any()))
         {
@@ -201,7 +200,7 @@ internal sealed partial class JsonRecording(
             var isAdded = added.Contains(member);
             var get = member.Get;
             var risk = JsonMembers.RiskOf(type, member, isAdded);
-            var isLeftOut = isAdded && JsonMembers.IsMarked(type, member);
+            var isLeftOut = isAdded && JsonMembers.IsMarked(member);
             if (isLeftOut)
             {
                 // The field is marked as not serialized, so omit it. If the object is an element of a set, write the
@@ -211,7 +210,7 @@ internal sealed partial class JsonRecording(
                 risk = JsonRisk.Computed;
             }
 
-            var isMarked = !isLeftOut && JsonMembers.IsMarkedForOthers(type, member);
+            var isMarked = !isLeftOut && JsonMembers.IsMarkedForOthers(member);
             member.Get = get is null
                 ? null
                 : owner => _current is { } now ? now.Get(type, member, risk, isMarked, get, owner) : get(owner);
@@ -223,7 +222,7 @@ internal sealed partial class JsonRecording(
 
         FieldInfo[] unwritten = [.. JsonMembers.DataFieldsOf(type.Type)
             .Where(field => type.Properties.Count is 0 || (field.IsPublic && !type.Options.IncludeFields))];
-        var hasMarkedFields = added.Any(member => JsonMembers.IsMarked(type, member));
+        var hasMarkedFields = added.Any(member => JsonMembers.IsMarked(member));
         var before = type.OnSerializing;
         var after = type.OnSerialized;
         type.OnSerializing = value =>

@@ -28,7 +28,7 @@ public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
     {
         options ??= JsonReflection.Web();
         options.MakeReadOnly(populateMissingResolver: true);
-        Json = ExactJson<TValue>.Of((JsonTypeInfo<TValue>)options.GetTypeInfo(typeof(TValue)));
+        Json = ExactJson<TValue>.Of(options.GetTypeInfo<TValue>());
     }
 
     /// <summary>

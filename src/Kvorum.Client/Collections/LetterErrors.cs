@@ -45,7 +45,8 @@ internal sealed class LetterErrors(KvorumClient client, QueueKeys keys, bool sto
 
     /// <param name="letters">Neighbouring dead letters, in key order.</param>
     /// <returns>The errors by the key of their letter; none if the user may not read them.</returns>
-    public async Task<Dictionary<Bytes, string>> ReadAsync(IReadOnlyList<KeyValue> letters, CancellationToken cancel)
+    public async Task<Dictionary<Bytes, string>> ReadAsync(
+        IReadOnlyList<KeyValue> letters, CancellationToken cancellationToken)
     {
         Dictionary<Bytes, string> errors = [];
         if (letters.Count == 0)
@@ -57,7 +58,7 @@ internal sealed class LetterErrors(KvorumClient client, QueueKeys keys, bool sto
         var range = KeyRange.Between(ErrorOf(letters[0].Key), QueueKeys.After(ErrorOf(letters[^1].Key)));
         try
         {
-            await foreach (var error in client.ScanAsync(range, options: null, cancel).ConfigureAwait(false))
+            await foreach (var error in client.ScanAsync(range, options: null, cancellationToken).ConfigureAwait(false))
             {
                 if (wanted.TryGetValue(LetterOf(error.Key), out var letter))
                 {
@@ -74,11 +75,12 @@ internal sealed class LetterErrors(KvorumClient client, QueueKeys keys, bool sto
     }
 
     /// <summary>Returns whether the queue has an error that the user may read.</summary>
-    public async Task<bool> AnyAsync(CancellationToken cancel)
+    public async Task<bool> AnyAsync(CancellationToken cancellationToken)
     {
         try
         {
-            var first = await client.ListAsync(KeyRange.Prefix(keys.Errors), SweepPage with { Limit = 1 }, cancel)
+            var first = await client.ListAsync(
+                KeyRange.Prefix(keys.Errors), SweepPage with { Limit = 1 }, cancellationToken)
                 .ConfigureAwait(false);
             return first.Items.Count > 0;
         }
@@ -89,8 +91,8 @@ internal sealed class LetterErrors(KvorumClient client, QueueKeys keys, bool sto
     }
 
     /// <summary>Deletes a requeued letter's error. If that fails, <see cref="SweepAsync"/> does it later.</summary>
-    public Task RemoveAsync(Bytes letter, CancellationToken cancel) =>
-        CleanUpAsync(() => client.DeleteAsync(ErrorOf(letter), options: null, cancel));
+    public Task RemoveAsync(Bytes letter, CancellationToken cancellationToken) =>
+        CleanUpAsync(() => client.DeleteAsync(ErrorOf(letter), options: null, cancellationToken));
 
     /// <summary>Deletes the errors whose letters were deleted, or requeued by an older client.</summary>
     public Task SweepAsync(CancellationToken stop) => CleanUpAsync(async () =>

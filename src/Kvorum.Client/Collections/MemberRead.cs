@@ -14,7 +14,7 @@ internal sealed class MemberRead(
     public string Path => field ??= $"{PathOf(parent)}.{member.Name}";
 
     /// <summary>The member's name in C#, with that of its type.</summary>
-    public string Declaration => $"{JsonRemedies.NameOf(type.Type)}.{JsonMembers.NameOf(type, member)}";
+    public string Declaration => $"{JsonRemedies.NameOf(type.Type)}.{JsonMembers.NameOf(member)}";
 
     /// <summary>Whether this member, or one that contains it, is a computed property.</summary>
     public bool IsComputed { get; init; }

@@ -15,18 +15,18 @@ internal sealed class OwnKeys(KvorumClient client, KeyRange range, Func<Bytes, b
     /// <summary>Reads the keys with their values, in key order.</summary>
     /// <param name="mayResume">See <see cref="ScanAsync"/>.</param>
     /// <returns>The revision of the read.</returns>
-    public Task<long> ReadAsync(Action<KeyValue> visit, bool mayResume, CancellationToken cancel) =>
-        ScanAsync(new ListOptions { SkipsCount = true }, OnlyOwn(visit), mayResume, cancel);
+    public Task<long> ReadAsync(Action<KeyValue> visit, bool mayResume, CancellationToken cancellationToken) =>
+        ScanAsync(new ListOptions { SkipsCount = true }, OnlyOwn(visit), mayResume, cancellationToken);
 
     /// <summary>Reads the keys without their values, in key order.</summary>
     /// <returns>The revision of the read.</returns>
-    public Task<long> ListAsync(Action<KeyValue> visit, CancellationToken cancel) =>
-        ScanAsync(KeysOnly, OnlyOwn(visit), mayResume: true, cancel);
+    public Task<long> ListAsync(Action<KeyValue> visit, CancellationToken cancellationToken) =>
+        ScanAsync(KeysOnly, OnlyOwn(visit), mayResume: true, cancellationToken);
 
-    public async Task<(long Count, long Revision)> CountAsync(CancellationToken cancel)
+    public async Task<(long Count, long Revision)> CountAsync(CancellationToken cancellationToken)
     {
         var count = 0L;
-        var revision = await ListAsync(_ => count++, cancel).ConfigureAwait(false);
+        var revision = await ListAsync(_ => count++, cancellationToken).ConfigureAwait(false);
         return (count, revision);
     }
 
@@ -35,13 +35,14 @@ internal sealed class OwnKeys(KvorumClient client, KeyRange range, Func<Bytes, b
     /// one or as the ranges between the other keys. Otherwise the oldest keys are deleted first.
     /// </summary>
     /// <returns>The number of keys deleted.</returns>
-    public async Task<long> ClearAsync(CancellationToken cancel)
+    public async Task<long> ClearAsync(CancellationToken cancellationToken)
     {
         List<KeyValue> own = [];
         List<(Bytes First, Bytes Last)> runs = [];
         var isInRun = false;
-        var revision = await ScanAsync(KeysOnly, Add, mayResume: true, cancel).ConfigureAwait(false);
-        if (own.Count > 1 && await TryDeleteRunsAsync(runs, revision, cancel).ConfigureAwait(false) is { } all)
+        var revision = await ScanAsync(KeysOnly, Add, mayResume: true, cancellationToken).ConfigureAwait(false);
+        if (own.Count > 1 && await TryDeleteRunsAsync(
+            runs, revision, cancellationToken).ConfigureAwait(false) is { } all)
         {
             return all;
         }
@@ -52,7 +53,8 @@ internal sealed class OwnKeys(KvorumClient client, KeyRange range, Func<Bytes, b
         foreach (var batch in own.OrderBy(item => item.CreateRevision).Chunk(Math.Max(1, keysMax)))
         {
             var delete = new Transaction().Then([.. batch.Select(item => Step.Delete(item.Key))]);
-            deleted += DeletedBy(await client.CommitAsync(delete, options: null, cancel).ConfigureAwait(false));
+            deleted += DeletedBy(await client.CommitAsync(delete, options: null, cancellationToken)
+                .ConfigureAwait(false));
         }
 
         return deleted;
@@ -94,7 +96,7 @@ internal sealed class OwnKeys(KvorumClient client, KeyRange range, Func<Bytes, b
     /// whether that is an own key.
     /// </returns>
     private async Task<long?> TryDeleteRunsAsync(
-        List<(Bytes First, Bytes Last)> runs, long revision, CancellationToken cancel)
+        List<(Bytes First, Bytes Last)> runs, long revision, CancellationToken cancellationToken)
     {
         if (runs.Count > ItemKeys.AppendMax
             || 2 * runs.Sum(run => run.First.Length + run.Last.Length) > TransactionBytesMax)
@@ -105,7 +107,7 @@ internal sealed class OwnKeys(KvorumClient client, KeyRange range, Func<Bytes, b
         KeyRange[] ranges = [.. runs.Select(run => KeyRange.Between(run.First, QueueKeys.After(run.Last)))];
         var delete = new Transaction().If([.. ranges.Select(one => Condition.NoneCreatedAfter(one, revision))])
             .Then([.. ranges.Select(one => Step.Delete(one))]);
-        var result = await client.CommitAsync(delete, options: null, cancel).ConfigureAwait(false);
+        var result = await client.CommitAsync(delete, options: null, cancellationToken).ConfigureAwait(false);
         return result.Succeeded ? DeletedBy(result) : null;
     }
 
@@ -116,7 +118,7 @@ internal sealed class OwnKeys(KvorumClient client, KeyRange range, Func<Bytes, b
     /// be read.
     /// </param>
     private async Task<long> ScanAsync(
-        ListOptions options, Action<KeyValue> visit, bool mayResume, CancellationToken cancel)
+        ListOptions options, Action<KeyValue> visit, bool mayResume, CancellationToken cancellationToken)
     {
         var rest = range;
         var revision = 0L;
@@ -125,7 +127,7 @@ internal sealed class OwnKeys(KvorumClient client, KeyRange range, Func<Bytes, b
         {
             try
             {
-                await foreach (var page in client.PagesAsync(rest, options, cancel).ConfigureAwait(false))
+                await foreach (var page in client.PagesAsync(rest, options, cancellationToken).ConfigureAwait(false))
                 {
                     if (revision == 0)
                     {

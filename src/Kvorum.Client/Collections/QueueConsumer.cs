@@ -49,7 +49,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// </param>
     /// <param name="onIdle">Called whenever the queue was read and had no available item.</param>
     public async Task<TakenItem<T>> TakeAsync(
-        TimeSpan ttl, Action? onIdle, Func<bool> isStopping, CancellationToken cancel)
+        TimeSpan ttl, Action? onIdle, Func<bool> isStopping, CancellationToken cancellationToken)
     {
         var oldError = _stuck.LastError;
         while (true)
@@ -57,7 +57,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             try
             {
                 var taken = await LeasedWork.RunAsync(
-                    client, ttl, (lease, end) => TakeOnAsync(lease, oldError, onIdle, isStopping, end), cancel)
+                    client, ttl, (lease, end) => TakeOnAsync(lease, oldError, onIdle, isStopping, end),
+                    cancellationToken)
                     .ConfigureAwait(false);
                 if (taken is not null)
                 {
@@ -68,13 +69,13 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             {
                 // Each failed item's retry delay is timed by a lease, and those leases may have used up the user's
                 // lease quota. They expire by themselves, so if any exist, wait and try again.
-                if (!await _reader.HasLeasedDelayAsync(cancel).ConfigureAwait(false))
+                if (!await _reader.HasLeasedDelayAsync(cancellationToken).ConfigureAwait(false))
                 {
                     throw;
                 }
 
                 client.Logger.QueueDoesWithout("a lease until a delay ends", e.Message);
-                await Task.Delay(LeasePause, client.Time, cancel).ConfigureAwait(false);
+                await Task.Delay(LeasePause, client.Time, cancellationToken).ConfigureAwait(false);
             }
             catch (KvorumRefusedException e) when (IsStoreFull(e))
             {
@@ -83,19 +84,20 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         }
     }
 
-    public async Task<T> DequeueAsync(CancellationToken cancel)
+    public async Task<T> DequeueAsync(CancellationToken cancellationToken)
     {
         var waiter = new QueueWaiter(client, keys);
         while (true)
         {
-            var (item, empty) = await client.ThroughOutagesAsync(() => TryDequeueAsync(cancel), cancel)
+            var (item, empty) = await client.ThroughOutagesAsync(
+                () => TryDequeueAsync(cancellationToken), cancellationToken)
                 .ConfigureAwait(false);
             if (empty is null)
             {
                 return item!; // The queue was not empty.
             }
 
-            await waiter.WaitAsync(empty, cancel).ConfigureAwait(false);
+            await waiter.WaitAsync(empty, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -103,7 +105,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// The dequeued item in <c>Item</c>. If no item was available, <c>Empty</c> is set instead, to the queue state that
     /// was read, from which the caller can wait for an item.
     /// </returns>
-    public async Task<(T? Item, QueueFront? Empty)> TryDequeueAsync(CancellationToken cancel)
+    public async Task<(T? Item, QueueFront? Empty)> TryDequeueAsync(CancellationToken cancellationToken)
     {
         var oldError = _stuck.LastError;
         for (var count = 1; ; count = Math.Clamp(RaceBytesMax / Math.Max(1, _lastValueBytes), 1, QueueReader.FrontMax))
@@ -111,7 +113,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             var ahead = Volatile.Read(ref _ahead);
             if (ahead.Length == 0)
             {
-                var front = await ReadFrontAsync(oldError, cancel).ConfigureAwait(false);
+                var front = await ReadFrontAsync(oldError, cancellationToken).ConfigureAwait(false);
                 if (front.Items.Length == 0)
                 {
                     return (default, front);
@@ -123,8 +125,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             // Clear the cache of prefetched items, so that concurrent callers read the queue from the cluster until
             // this call has removed an item.
             Volatile.Write(ref _ahead, []);
-            var (items, values) = await ReadValuesAsync(ahead.Take(count), cancel).ConfigureAwait(false);
-            if (items.Count > 0 && await FirstOfAsync(items, item => [Step.Delete(item.Key)], cancel)
+            var (items, values) = await ReadValuesAsync(ahead.Take(count), cancellationToken).ConfigureAwait(false);
+            if (items.Count > 0 && await FirstOfAsync(items, item => [Step.Delete(item.Key)], cancellationToken)
                 .ConfigureAwait(false) is ({ } index, _))
             {
                 Volatile.Write(ref _ahead, [.. ahead.SkipWhile(item => item.Key != items[index].Key).Skip(1)]);
@@ -151,7 +153,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// The value that <c>_stuck.LastError</c> had before this call. If only undeliverable items are left and a newer
     /// error has been recorded, the newer error is thrown.
     /// </param>
-    private async Task<QueueFront> ReadFrontAsync(Exception? oldError, CancellationToken cancel)
+    private async Task<QueueFront> ReadFrontAsync(Exception? oldError, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -159,7 +161,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             var stuck = _stuck.Read();
             var front = await _reader.ReadAsync(
                 stuck.IsEmpty ? unmovable : stuck.Union(unmovable),
-                item => stuck.Contains(item.Key) || QueueKeys.AttemptOf(item) > AttemptsMax, cancel)
+                item => stuck.Contains(item.Key) || QueueKeys.AttemptOf(item) > AttemptsMax, cancellationToken)
                 .ConfigureAwait(false);
             if (front.Items.Length == 0 && !stuck.IsEmpty)
             {
@@ -179,7 +181,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                 return front with { Items = ready };
             }
 
-            if (await ReadAsync(first, cancel).ConfigureAwait(false) is not { } item)
+            if (await ReadAsync(first, cancellationToken).ConfigureAwait(false) is not { } item)
             {
                 continue;
             }
@@ -214,19 +216,19 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// <returns>
     /// The item, read again with its value; null if it has been modified or deleted since it was listed.
     /// </returns>
-    private async Task<KeyValue?> ReadAsync(KeyValue item, CancellationToken cancel) =>
-        await client.GetAsync(item.Key, options: null, cancel).ConfigureAwait(false) is { } now
+    private async Task<KeyValue?> ReadAsync(KeyValue item, CancellationToken cancellationToken) =>
+        await client.GetAsync(item.Key, options: null, cancellationToken).ConfigureAwait(false) is { } now
         && now.ModRevision == item.ModRevision ? now : null;
 
     /// <summary>
     /// Reads and deserializes the items' values before the items are removed, so that an unreadable item is not lost.
     /// </summary>
     private async Task<(List<KeyValue> Items, List<T> Values)> ReadValuesAsync(
-        IEnumerable<KeyValue> wanted, CancellationToken cancel)
+        IEnumerable<KeyValue> wanted, CancellationToken cancellationToken)
     {
         KeyValue[] listed = [.. wanted];
         var reads = new Transaction().Then([.. listed.Select(item => Step.Get(item.Key))]);
-        var read = await client.CommitAsync(reads, options: null, cancel).ConfigureAwait(false);
+        var read = await client.CommitAsync(reads, options: null, cancellationToken).ConfigureAwait(false);
         var items = new List<KeyValue>();
         var values = new List<T>();
         foreach (var (step, seen) in read.Steps.Zip(listed))
@@ -264,18 +266,18 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// lease, which is the only way to release that item.
     /// </returns>
     private async Task<TakenItem<T>?> TakeOnAsync(
-        Lease lease, Exception? oldError, Action? onIdle, Func<bool> isStopping, CancellationToken cancel)
+        Lease lease, Exception? oldError, Action? onIdle, Func<bool> isStopping, CancellationToken cancellationToken)
     {
         var waiter = new QueueWaiter(client, keys);
         while (true)
         {
-            var front = await ReadFrontAsync(oldError, cancel).ConfigureAwait(false);
+            var front = await ReadFrontAsync(oldError, cancellationToken).ConfigureAwait(false);
             if (front.Items.Length == 0)
             {
                 onIdle?.Invoke();
-                await waiter.WaitAsync(front, cancel).ConfigureAwait(false);
+                await waiter.WaitAsync(front, cancellationToken).ConfigureAwait(false);
             }
-            else if (await ReserveAsync(front.Items, lease, cancel).ConfigureAwait(false) is { } own)
+            else if (await ReserveAsync(front.Items, lease, cancellationToken).ConfigureAwait(false) is { } own)
             {
                 try
                 {
@@ -302,11 +304,11 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// attempt count, so that the attempt is counted even if this consumer crashes.
     /// </summary>
     /// <returns>Null if other consumers took all the items first.</returns>
-    private async Task<Reservation?> ReserveAsync(KeyValue[] items, Lease lease, CancellationToken cancel)
+    private async Task<Reservation?> ReserveAsync(KeyValue[] items, Lease lease, CancellationToken cancellationToken)
     {
         try
         {
-            var (index, result) = await FirstOfAsync(items, Mark, cancel).ConfigureAwait(false);
+            var (index, result) = await FirstOfAsync(items, Mark, cancellationToken).ConfigureAwait(false);
             var item = result.Steps.Count > 0 ? result.Steps[^1].Item
                 : index is null ? null
                 : await FindMarkedAsync(items, lease).ConfigureAwait(false);
@@ -323,7 +325,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         catch (KvorumRefusedException e) when (e.IsQuotaExceeded)
         {
             client.Logger.QueueDoesWithout("a key for a reservation", e.Message);
-            return await HoldAsync(items, lease, cancel).ConfigureAwait(false);
+            return await HoldAsync(items, lease, cancellationToken).ConfigureAwait(false);
         }
         catch (KvorumRefusedException e) when (e.Reason == "NotFound")
         {
@@ -352,11 +354,11 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// Reserves an item by moving it to a new key that contains the lease's id. The usual way to reserve an item adds a
     /// separate marker key. Moving the item instead needs no additional space under any quota.
     /// </summary>
-    private async Task<Reservation?> HoldAsync(KeyValue[] items, Lease lease, CancellationToken cancel)
+    private async Task<Reservation?> HoldAsync(KeyValue[] items, Lease lease, CancellationToken cancellationToken)
     {
         foreach (var listed in items)
         {
-            if (await ReadAsync(listed, cancel).ConfigureAwait(false) is not { } item)
+            if (await ReadAsync(listed, cancellationToken).ConfigureAwait(false) is not { } item)
             {
                 continue;
             }
@@ -366,7 +368,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             try
             {
                 var (index, result) = await FirstOfAsync(
-                    [item], _ => [Step.Delete(item.Key), Step.Put(key, item.Value, item.LeaseId)], cancel)
+                    [item], _ => [Step.Delete(item.Key), Step.Put(key, item.Value, item.LeaseId)], cancellationToken)
                     .ConfigureAwait(false);
                 if (index is not null)
                 {
@@ -394,7 +396,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// response has no step results, the index is only a lower bound.
     /// </returns>
     private async Task<(int? Place, TransactionResult Result)> FirstOfAsync(
-        IReadOnlyList<KeyValue> items, Func<KeyValue, Step[]> steps, CancellationToken cancel)
+        IReadOnlyList<KeyValue> items, Func<KeyValue, Step[]> steps, CancellationToken cancellationToken)
     {
         var all = keys.IfFree(items[^1]).Then(steps(items[^1]));
         for (var i = items.Count - 2; i >= 0; i--)
@@ -404,7 +406,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
 
         // Do not pass the cancellation token to the commit. A cancelled commit could still remove or reserve an item,
         // which no consumer would then receive. The client's timeout still applies.
-        cancel.ThrowIfCancellationRequested();
+        cancellationToken.ThrowIfCancellationRequested();
         var result = await client.CommitAsync(all, options: null, CancellationToken.None).ConfigureAwait(false);
         var index = 0;
         for (; result is { Succeeded: false, Steps: [{ Inner: { } inner }] }; index++)

@@ -58,22 +58,22 @@ internal sealed class QueueKeys(string name)
 
     /// <summary>Counts the items or the dead letters. The server counts those with ordered ids.</summary>
     /// <param name="folder"><see cref="Items"/> or <see cref="Dead"/>.</param>
-    public static async Task<long> CountAsync(KvorumClient client, Bytes folder, CancellationToken cancel)
+    public static async Task<long> CountAsync(KvorumClient client, Bytes folder, CancellationToken cancellationToken)
     {
         var random = ItemKeys.RangeOf(folder, QueueId.First(ItemState.Dead + 1));
         var ordered = KeyRange.Between(Join(folder, QueueId.First(ItemState.Enqueued)), random.From);
         var (count, revision) = await new OwnKeys(client, random, key => ItemKeys.IsIn(folder.Span, key.Span))
-            .CountAsync(cancel).ConfigureAwait(false);
+            .CountAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             // An item with a random id may move to an ordered one, so count both kinds at one revision.
             var options = new ReadOptions { AtRevision = count > 0 ? revision : null };
-            return count + await client.CountAsync(ordered, options, cancel).ConfigureAwait(false);
+            return count + await client.CountAsync(ordered, options, cancellationToken).ConfigureAwait(false);
         }
         catch (KvorumCompactedException)
         {
             var all = new OwnKeys(client, ItemKeys.RangeOf(folder), key => ItemKeys.IsIn(folder.Span, key.Span));
-            return (await all.CountAsync(cancel).ConfigureAwait(false)).Count;
+            return (await all.CountAsync(cancellationToken).ConfigureAwait(false)).Count;
         }
     }
 

@@ -36,18 +36,18 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
     /// </param>
     /// <param name="isLeftOut">Returns true for those <c>unmovable</c> items that the result must omit.</param>
     public async Task<QueueFront> ReadAsync(
-        IReadOnlySet<Bytes> unmovable, Predicate<KeyValue> isLeftOut, CancellationToken cancel)
+        IReadOnlySet<Bytes> unmovable, Predicate<KeyValue> isLeftOut, CancellationToken cancellationToken)
     {
         // Run both reads concurrently to keep their results fresh. The older a result is, the more of its items other
         // consumers have already taken.
-        var first = ReadEnqueuedAsync(unmovable, cancel);
-        var second = ReadScheduledAsync(unmovable, cancel);
+        var first = ReadEnqueuedAsync(unmovable, cancellationToken);
+        var second = ReadScheduledAsync(unmovable, cancellationToken);
         await Task.WhenAll(first, second).ConfigureAwait(false);
         var enqueued = await first.ConfigureAwait(false);
         var scheduled = await second.ConfigureAwait(false);
         var byState = scheduled.Items.ToLookup(item => QueueId.Of(item.Key.Span).State is ItemState.Held);
         var held = await _held.FindAbandonedAsync(
-            [.. byState[true]], hasOthers: enqueued.Items.Length > 0 || byState[false].Any(), cancel)
+            [.. byState[true]], hasOthers: enqueued.Items.Length > 0 || byState[false].Any(), cancellationToken)
             .ConfigureAwait(false);
 
         // Order the items by the revision at which they joined the queue. For an item that was delayed after a failure,
@@ -61,7 +61,7 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
                 .Select(item => (Item: item, Place: item.ModRevision)))
             .ToList();
         var rival = positions.Count == 0 ? long.MaxValue : positions.Min(one => one.Place);
-        var unordered = await _unordered.ReadAsync(rival, unmovable, cancel).ConfigureAwait(false);
+        var unordered = await _unordered.ReadAsync(rival, unmovable, cancellationToken).ConfigureAwait(false);
 
         // Of the items with random ids, ignore those that were created after ReadEnqueuedAsync read its range. Such an
         // item could otherwise be delivered before an earlier item that was also too new for that read.
@@ -81,18 +81,19 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
     /// Returns whether any failed item is waiting for its retry behind a lease that times the delay. Such a lease
     /// expires by itself, and then no longer counts against the user's lease quota.
     /// </summary>
-    public async Task<bool> HasLeasedDelayAsync(CancellationToken cancel)
+    public async Task<bool> HasLeasedDelayAsync(CancellationToken cancellationToken)
     {
-        var markers = await client.ListAsync(keys.MarkersOf(keys.Scheduled), KeysOnly with { Limit = 1 }, cancel)
+        var markers = await client.ListAsync(
+            keys.MarkersOf(keys.Scheduled), KeysOnly with { Limit = 1 }, cancellationToken)
             .ConfigureAwait(false);
         return markers.Items.Count > 0;
     }
 
-    private async Task<QueueFront> ReadEnqueuedAsync(IReadOnlySet<Bytes> unmovable, CancellationToken cancel)
+    private async Task<QueueFront> ReadEnqueuedAsync(IReadOnlySet<Bytes> unmovable, CancellationToken cancellationToken)
     {
         var range = keys.Enqueued;
-        var listing = client.ListAsync(range, KeysOnly with { Limit = PageKeys }, cancel);
-        var marking = client.ListAsync(keys.MarkersOf(range), KeysOnly, cancel);
+        var listing = client.ListAsync(range, KeysOnly with { Limit = PageKeys }, cancellationToken);
+        var marking = client.ListAsync(keys.MarkersOf(range), KeysOnly, cancellationToken);
         await Task.WhenAll(listing, marking).ConfigureAwait(false);
         var page = await listing.ConfigureAwait(false);
         var markers = await marking.ConfigureAwait(false);
@@ -109,7 +110,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
 
             range = range with { From = QueueKeys.After(page.Items[^1].Key) };
             var limit = FrontMax + taken.Count + unmovable.Count;
-            page = await client.ListAsync(range, KeysOnly with { Limit = limit }, cancel).ConfigureAwait(false);
+            page = await client.ListAsync(range, KeysOnly with { Limit = limit }, cancellationToken)
+                .ConfigureAwait(false);
         }
     }
 
@@ -117,7 +119,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
     /// The items in state <see cref="ItemState.Held"/>, and the earliest of the items that failed processing and are
     /// now due for a retry.
     /// </returns>
-    private async Task<QueueFront> ReadScheduledAsync(IReadOnlySet<Bytes> unmovable, CancellationToken cancel)
+    private async Task<QueueFront> ReadScheduledAsync(
+        IReadOnlySet<Bytes> unmovable, CancellationToken cancellationToken)
     {
         var range = keys.Scheduled;
         var revision = long.MaxValue;
@@ -126,7 +129,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
         TimeSpan? wait = null;
         for (var limit = FrontMax; ; limit *= 2)
         {
-            var page = await client.ListAsync(range, KeysOnly with { Limit = limit }, cancel).ConfigureAwait(false);
+            var page = await client.ListAsync(range, KeysOnly with { Limit = limit }, cancellationToken)
+                .ConfigureAwait(false);
             revision = Math.Min(revision, page.Revision);
             if (page.Items.Count == 0)
             {
@@ -134,7 +138,7 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
             }
 
             var next = QueueKeys.After(page.Items[^1].Key);
-            var markers = await client.ListAsync(keys.MarkersOf(range with { End = next }), KeysOnly, cancel)
+            var markers = await client.ListAsync(keys.MarkersOf(range with { End = next }), KeysOnly, cancellationToken)
                 .ConfigureAwait(false);
             var marked = markers.Items.Select(marker => marker.Key).ToHashSet();
             var isDelayed = false;

@@ -28,11 +28,12 @@ internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
     private bool _hasRaced;
 
     /// <summary>Completes when the queue should be read again.</summary>
-    public async Task WaitAsync(QueueFront front, CancellationToken cancel)
+    public async Task WaitAsync(QueueFront front, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(front.Wait < WaitMax ? front.Wait.Value : WaitMax, client.Time);
         using var backoff = new CancellationTokenSource(Timeout.InfiniteTimeSpan, client.Time);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, timeout.Token, backoff.Token);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(
+            cancellationToken, timeout.Token, backoff.Token);
         var free = new HashSet<Bytes>();
         try
         {
@@ -41,12 +42,12 @@ internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
-            cancel.ThrowIfCancellationRequested();
+            cancellationToken.ThrowIfCancellationRequested();
         }
         catch (KvorumRefusedException e) when (e.IsQuotaExceeded)
         {
             client.Logger.QueueDoesWithout("a watcher", e.Message);
-            await Task.Delay(PollPause, client.Time, cancel).ConfigureAwait(false);
+            await Task.Delay(PollPause, client.Time, cancellationToken).ConfigureAwait(false);
         }
 
         bool IsDue(KeyChanges batch)

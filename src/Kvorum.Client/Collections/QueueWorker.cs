@@ -44,10 +44,10 @@ internal sealed class QueueWorker<T>(
     }
 
     /// <summary>Runs until either token fires, and then waits for the running handlers.</summary>
-    public async Task RunAsync(CancellationToken stopping, CancellationToken cancel)
+    public async Task RunAsync(CancellationToken stopping, CancellationToken cancellationToken)
     {
         Activity.Current = null; // Start a separate trace for each item.
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping, cancel);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping, cancellationToken);
         var stopped = stop.Token;
         var sweeping = consumer.Errors?.SweepAsync(stopped) ?? Task.CompletedTask;
         Task[] loops =
@@ -61,7 +61,7 @@ internal sealed class QueueWorker<T>(
         await Task.WhenAll(loops.Append(sweeping)).ConfigureAwait(false);
 
         // A handler may react to the caller's token before the cancellation has reached the linked one.
-        bool IsStopping() => stopped.IsCancellationRequested || cancel.IsCancellationRequested;
+        bool IsStopping() => stopped.IsCancellationRequested || cancellationToken.IsCancellationRequested;
     }
 
     private async Task ConsumeAsync(int slot, Func<bool> isStopping, CancellationToken stop)

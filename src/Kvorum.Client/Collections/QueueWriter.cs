@@ -39,7 +39,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys, QueueWork
     /// comes from the local clock, but is raised above that of any existing item. The order is therefore correct even
     /// if clocks are wrong.
     /// </summary>
-    public async Task AppendAsync(IReadOnlyList<Bytes> values, CancellationToken cancel)
+    public async Task AppendAsync(IReadOnlyList<Bytes> values, CancellationToken cancellationToken)
     {
         if (!_readsFirst)
         {
@@ -49,13 +49,14 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys, QueueWork
                 var later = StampedFrom(stamp);
                 var append = new Transaction().If(Condition.Empty(later)).Then(PutsOf(Draw(stamp), values))
                     .Else(Step.List(later, Last));
-                var result = await client.CommitAsync(append, options: null, cancel).ConfigureAwait(false);
+                var result = await client.CommitAsync(append, options: null, cancellationToken).ConfigureAwait(false);
 
                 // If the queue already has an item with a later timestamp, append just after the last item, without
                 // checking the range again. Any item added since the transaction comes from a concurrent enqueue, so
                 // either order of the two is correct.
                 if (result.Succeeded || (result.Steps is [{ Item: { } last }]
-                    && await TryAppendAsync(values, StampAfter(last), letter: null, cancel).ConfigureAwait(false)))
+                    && await TryAppendAsync(values, StampAfter(last), letter: null, cancellationToken)
+                        .ConfigureAwait(false)))
                 {
                     return;
                 }
@@ -69,21 +70,23 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys, QueueWork
         }
 
         // TryAppendAsync fails only if another call generated the same random item ids. Retry with new ids.
-        while (!await TryAppendAsync(values, await ReadStampAsync(cancel).ConfigureAwait(false), letter: null, cancel)
+        while (!await TryAppendAsync(
+            values, await ReadStampAsync(cancellationToken).ConfigureAwait(false), letter: null, cancellationToken)
             .ConfigureAwait(false))
         {
-            cancel.ThrowIfCancellationRequested();
+            cancellationToken.ThrowIfCancellationRequested();
         }
     }
 
     /// <summary>Moves a dead-letter item back into the queue.</summary>
     /// <returns>False if the item was already requeued or deleted.</returns>
-    public async Task<bool> RequeueAsync(KeyValue letter, CancellationToken cancel)
+    public async Task<bool> RequeueAsync(KeyValue letter, CancellationToken cancellationToken)
     {
-        while (!await TryAppendAsync([letter.Value], await ReadStampAsync(cancel).ConfigureAwait(false), letter, cancel)
+        while (!await TryAppendAsync(
+            [letter.Value], await ReadStampAsync(cancellationToken).ConfigureAwait(false), letter, cancellationToken)
             .ConfigureAwait(false))
         {
-            var now = await client.GetAsync(letter.Key, options: null, cancel).ConfigureAwait(false);
+            var now = await client.GetAsync(letter.Key, options: null, cancellationToken).ConfigureAwait(false);
             if (now?.ModRevision != letter.ModRevision)
             {
                 return false;
@@ -225,7 +228,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys, QueueWork
 
     /// <param name="stamp">The timestamp for the items' ids; null to use random ids.</param>
     private async Task<bool> TryAppendAsync(
-        IReadOnlyList<Bytes> values, long? stamp, KeyValue? letter, CancellationToken cancel)
+        IReadOnlyList<Bytes> values, long? stamp, KeyValue? letter, CancellationToken cancellationToken)
     {
         var unique = stamp is { } known ? Draw(known) : Guid.NewGuid().ToString("N");
         var append = new Transaction().If(stamp is null ? [] : (Condition[])[Condition.Missing(KeyOf(unique, 0))])
@@ -235,14 +238,14 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys, QueueWork
             append.If(Condition.ModRevision(letter.Key, letter.ModRevision)).Then(Step.Delete(letter.Key));
         }
 
-        return (await client.CommitAsync(append, options: null, cancel).ConfigureAwait(false)).Succeeded;
+        return (await client.CommitAsync(append, options: null, cancellationToken).ConfigureAwait(false)).Succeeded;
     }
 
     /// <summary>Returns a timestamp that is higher than those of all enqueued items.</summary>
     /// <returns>
     /// Null if no such timestamp exists or the queue may not be read. The caller must then use random item ids.
     /// </returns>
-    private async Task<long?> ReadStampAsync(CancellationToken cancel)
+    private async Task<long?> ReadStampAsync(CancellationToken cancellationToken)
     {
         if (_isReadDenied)
         {
@@ -254,7 +257,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys, QueueWork
             // List only the keys whose timestamp is at least the proposed one. This keeps the range small, which
             // matters because etcd sorts the entire range to find its last key.
             var stamp = ProposeStamp();
-            var page = await client.ListAsync(StampedFrom(stamp), Last, cancel).ConfigureAwait(false);
+            var page = await client.ListAsync(StampedFrom(stamp), Last, cancellationToken).ConfigureAwait(false);
             return page.Items is [var last] ? StampAfter(last) : stamp;
         }
         catch (KvorumRefusedException e) when (e.Reason == "PermissionDenied")

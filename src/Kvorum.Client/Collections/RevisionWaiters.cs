@@ -3,7 +3,7 @@ namespace Kvorum.Client;
 /// <summary>Tracks the callers that wait for a dictionary's local copy to reach a revision.</summary>
 internal sealed class RevisionWaiters
 {
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private readonly PriorityQueue<TaskCompletionSource, long> _waiting = new();
     private long _reached;
     private CancellationToken _replaced;

@@ -73,12 +73,12 @@ public sealed class TakenItem<T> : HeldLock
     /// This consumer no longer holds the item, and this call changed nothing. The item may have returned to the queue,
     /// or an earlier call, such as one with an unknown outcome, may have completed it.
     /// </exception>
-    public async Task CompleteAsync(IReadOnlyList<Step>? steps = null, CancellationToken cancel = default)
+    public async Task CompleteAsync(IReadOnlyList<Step>? steps = null, CancellationToken cancellationToken = default)
     {
         _isCompleting = true;
         if (_attempt is null)
         {
-            cancel.ThrowIfCancellationRequested();
+            cancellationToken.ThrowIfCancellationRequested();
             if (_isCompleted || _isReleased || Lost.IsCancellationRequested)
             {
                 throw LostException();
@@ -95,7 +95,7 @@ public sealed class TakenItem<T> : HeldLock
             .Then([.. steps ?? []]);
         try
         {
-            await CommitAsync(complete, options: null, cancel).ConfigureAwait(false);
+            await CommitAsync(complete, options: null, cancellationToken).ConfigureAwait(false);
             _isCompleted = true;
         }
         catch (KvorumOutcomeUnknownException)

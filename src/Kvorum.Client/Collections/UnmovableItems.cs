@@ -14,7 +14,7 @@ internal sealed class UnmovableItems(TimeProvider time)
     /// </summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMinutes(1);
 
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private ImmutableHashSet<Bytes> _keys = [];
     private long _bytes;
     private long _refusedAt;

@@ -29,12 +29,12 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
     /// which the scan is complete: it found every earlier item that no consumer has ever taken.
     /// </returns>
     public async Task<(List<(KeyValue Item, long Place)> Places, long KnownTo)> ReadAsync(
-        long rival, IReadOnlySet<Bytes> skipped, CancellationToken cancel)
+        long rival, IReadOnlySet<Bytes> skipped, CancellationToken cancellationToken)
     {
         var scan = Volatile.Read(ref _scan);
         if (!scan.Replaced.IsCancellationRequested)
         {
-            var (free, rest) = await CheckAsync([.. scan.Keys.Where(key => !skipped.Contains(key))], cancel)
+            var (free, rest) = await CheckAsync([.. scan.Keys.Where(key => !skipped.Contains(key))], cancellationToken)
                 .ConfigureAwait(false);
             Interlocked.CompareExchange(ref _scan, scan with { Keys = rest }, scan);
             if (Math.Min(rival, free.Count == 0 ? long.MaxValue : free.Min(PositionOf)) <= scan.KnownTo)
@@ -44,7 +44,8 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
         }
 
         var replaced = client.ClusterReplaced;
-        var any = await client.ListAsync(keys.Unordered, KeysOnly with { Limit = 1, SkipsCount = true }, cancel)
+        var any = await client.ListAsync(
+            keys.Unordered, KeysOnly with { Limit = 1, SkipsCount = true }, cancellationToken)
             .ConfigureAwait(false);
         if (any.Items.Count == 0)
         {
@@ -52,9 +53,11 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
             return ([], any.Revision);
         }
 
-        var markers = await client.ListAsync(keys.MarkersOf(keys.Unordered), KeysOnly, cancel).ConfigureAwait(false);
+        var markers = await client.ListAsync(keys.MarkersOf(keys.Unordered), KeysOnly, cancellationToken)
+            .ConfigureAwait(false);
         var marked = markers.Items.ToDictionary(marker => marker.Key);
-        var page = await ListOldestAsync(ScanKeysMax + marked.Count + skipped.Count, cancel).ConfigureAwait(false);
+        var page = await ListOldestAsync(ScanKeysMax + marked.Count + skipped.Count, cancellationToken)
+            .ConfigureAwait(false);
         var items = page.Items.Where(item => !IsDelay(marked.GetValueOrDefault(keys.MarkerOf(item.Key))))
             .Where(item => !skipped.Contains(item.Key)).OrderBy(PositionOf).ToList();
         var knownTo = page.HasMore ? page.Items[^1].CreateRevision : page.Revision;
@@ -79,10 +82,10 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
         ([.. free.OrderBy(PositionOf).Take(QueueReader.FrontMax).Select(item => (item, PositionOf(item)))], knownTo);
 
     /// <summary>Lists the oldest items, however many older keys of other collections lie among them.</summary>
-    private async Task<KeyPage> ListOldestAsync(int limit, CancellationToken cancel)
+    private async Task<KeyPage> ListOldestAsync(int limit, CancellationToken cancellationToken)
     {
         var oldest = KeysOnly with { Order = KeyOrder.CreateRevision, Limit = limit };
-        var page = await client.ListAsync(keys.Unordered, oldest, cancel).ConfigureAwait(false);
+        var page = await client.ListAsync(keys.Unordered, oldest, cancellationToken).ConfigureAwait(false);
         List<KeyValue> own = [.. page.Items.Where(item => keys.IsItem(item.Key))];
         if (!page.HasMore || own.Count == page.Items.Count)
         {
@@ -90,7 +93,7 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
         }
 
         own.Clear();
-        var revision = await new OwnKeys(client, keys.Unordered, keys.IsItem).ListAsync(own.Add, cancel)
+        var revision = await new OwnKeys(client, keys.Unordered, keys.IsItem).ListAsync(own.Add, cancellationToken)
             .ConfigureAwait(false);
         return page with
         {
@@ -104,7 +107,8 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
     /// <c>Free</c> holds the first items in <c>known</c> that are still available. <c>Keys</c> is <c>known</c> without
     /// the items that were found to be deleted or waiting for a retry.
     /// </returns>
-    private async Task<(List<KeyValue> Free, Bytes[] Keys)> CheckAsync(Bytes[] known, CancellationToken cancel)
+    private async Task<(List<KeyValue> Free, Bytes[] Keys)> CheckAsync(
+        Bytes[] known, CancellationToken cancellationToken)
     {
         var free = new List<KeyValue>();
         var kept = new List<Bytes>();
@@ -113,7 +117,7 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
         {
             var reads = known.Skip(at).Take(CheckKeysMax).SelectMany(key => (Step[])
                 [Step.List(KeyRange.Of(key), KeysOnly), Step.Get(keys.MarkerOf(key))]);
-            var read = await client.CommitAsync(new Transaction().Then([.. reads]), options: null, cancel)
+            var read = await client.CommitAsync(new Transaction().Then([.. reads]), options: null, cancellationToken)
                 .ConfigureAwait(false);
             foreach (var pair in read.Steps.Chunk(2))
             {

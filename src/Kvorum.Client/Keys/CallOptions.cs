@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Kvorum.Client;
 
 /// <summary>Options that every call accepts.</summary>
@@ -103,22 +101,19 @@ public sealed record LeaseOptions : CallOptions
     /// Whether the lease belongs to a lock. Disposing the client does not revoke such a lease unless it is idle, even
     /// if <see cref="EndsWithClient"/> is set.
     /// </summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool ProtectsWork { get; init; }
+    internal bool ProtectsWork { get; init; }
 
     /// <summary>
     /// For a lease that is kept between locks: returns whether no lock is held with it now. A host does not wait for
     /// the release of an idle lease.
     /// </summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public Func<bool>? IsIdle { get; init; }
+    internal Func<bool>? IsIdle { get; init; }
 
     /// <summary>
     /// Also sends the grant to the other endpoints if the first has not responded within 400 ms, and uses the earliest
     /// response. Locks set this, so that one unresponsive node does not use up a short acquisition timeout.
     /// </summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool IsHedged { get; init; }
+    internal bool IsHedged { get; init; }
 }
 
 /// <summary>How fresh a read must be.</summary>

@@ -3,8 +3,8 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Reads and writes that run atomically, at one revision: the steps of <see cref="Then(Step[])"/> if every condition
-/// holds, and those of <see cref="Else(Step[])"/> otherwise. A transaction can be committed more than once.
+/// Reads and writes that run atomically, at one revision: the steps of <see cref="Then"/> if every condition
+/// holds, and those of <see cref="Else"/> otherwise. A transaction can be committed more than once.
 /// </summary>
 /// <example>
 /// <code>
@@ -56,17 +56,6 @@ public sealed class Transaction
 
         return this;
     }
-
-    // Array overloads for C# 12, the default of .NET 8, which does not support params spans.
-
-    /// <inheritdoc cref="If(ReadOnlySpan{Condition})"/>
-    public Transaction If(params Condition[] conditions) => If(new ReadOnlySpan<Condition>(conditions));
-
-    /// <inheritdoc cref="Then(ReadOnlySpan{Step})"/>
-    public Transaction Then(params Step[] steps) => Then(new ReadOnlySpan<Step>(steps));
-
-    /// <inheritdoc cref="Else(ReadOnlySpan{Step})"/>
-    public Transaction Else(params Step[] steps) => Else(new ReadOnlySpan<Step>(steps));
 
     /// <summary>
     /// Returns a copy of this transaction in which neither branch runs unless <paramref name="condition"/> holds. The

@@ -20,7 +20,7 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
     private static readonly Func<Task> Nothing = static () => Task.CompletedTask;
 
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private readonly Queue<long> _waiting = [];
 
     /// <summary>The leases to revoke when the client is disposed.</summary>
@@ -39,11 +39,11 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     public static long DrawId() =>
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
-    public async Task<Lease> GrantRenewedAsync(TimeSpan ttl, CallOptions? options, CancellationToken cancel)
+    public async Task<Lease> GrantRenewedAsync(TimeSpan ttl, CallOptions? options, CancellationToken cancellationToken)
     {
         var id = DrawId();
         var asked = invoker.Time.GetTimestamp();
-        var granted = await GrantAsync(id, ttl, options, cancel).ConfigureAwait(false);
+        var granted = await GrantAsync(id, ttl, options, cancellationToken).ConfigureAwait(false);
         var lease = new Lease(invoker, this, id, granted, asked) { IsIdle = (options as LeaseOptions)?.IsIdle };
         if (options is LeaseOptions { ProtectsWork: true })
         {
@@ -54,9 +54,10 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         return lease;
     }
 
-    public async Task<long> GrantFixedAsync(long id, TimeSpan ttl, CallOptions? options, CancellationToken cancel)
+    public async Task<long> GrantFixedAsync(
+        long id, TimeSpan ttl, CallOptions? options, CancellationToken cancellationToken)
     {
-        await GrantAsync(id, ttl, options, cancel).ConfigureAwait(false);
+        await GrantAsync(id, ttl, options, cancellationToken).ConfigureAwait(false);
         Assign(id, ending: null);
         return id;
     }
@@ -191,17 +192,18 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     /// would be left behind.
     /// </summary>
     /// <returns>The time to live that was granted.</returns>
-    private async Task<TimeSpan> GrantAsync(long id, TimeSpan ttl, CallOptions? options, CancellationToken cancel)
+    private async Task<TimeSpan> GrantAsync(
+        long id, TimeSpan ttl, CallOptions? options, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
-        cancel.ThrowIfCancellationRequested();
+        cancellationToken.ThrowIfCancellationRequested();
         var sent = new TaskCompletionSource<Task>();
         Assign(id, new(sent.Task.Unwrap));
         var granting = SendGrantAsync(id, (long)Math.Ceiling(ttl.TotalSeconds), options);
         sent.SetResult(granting);
         try
         {
-            var granted = await granting.MayBeAbandoned().WaitAsync(cancel).ConfigureAwait(false);
+            var granted = await granting.MayBeAbandoned().WaitAsync(cancellationToken).ConfigureAwait(false);
             RequireOpen();
             return granted;
         }

@@ -26,7 +26,7 @@ internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions op
     private static readonly TimeSpan AttemptMax = TimeSpan.FromSeconds(5);
 
     private readonly ConcurrentDictionary<Lease, bool> _leases = new();
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private bool _isWatching;
 
     /// <summary>

@@ -16,7 +16,7 @@ namespace Kvorum.Client;
 /// </remarks>
 /// <example>
 /// <code>
-/// await using var held = await new DistributedLock(client, "reports").AcquireAsync(cancel);
+/// await using var held = await new DistributedLock(client, "reports").AcquireAsync(cancellationToken);
 /// await held.PutAsync("last-report", "2026-03-01"); // Refused if the lock was lost.
 /// </code>
 /// </example>
@@ -59,9 +59,9 @@ public sealed class DistributedLock
     /// waiters. A waiter that is paused or disconnected for longer than the TTL loses its place and rejoins the queue.
     /// The wait continues through a cluster outage.
     /// </summary>
-    public async Task<HeldLock> AcquireAsync(CancellationToken cancel = default) =>
+    public async Task<HeldLock> AcquireAsync(CancellationToken cancellationToken = default) =>
         // An infinite wait never returns null.
-        (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false))!;
+        (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false))!;
 
     /// <summary>
     /// Tries to acquire the lock within <paramref name="wait"/>. With a wait of zero, acquires the lock only if it is
@@ -76,8 +76,8 @@ public sealed class DistributedLock
     /// <exception cref="KvorumUnavailableException">
     /// The time ran out while the cluster was unavailable. The lock is not held.
     /// </exception>
-    public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>
-        await _queue.AcquireAsync(value: null, wait, cancel).ConfigureAwait(false) is { } ownerKey
+    public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancellationToken = default) =>
+        await _queue.AcquireAsync(value: null, wait, cancellationToken).ConfigureAwait(false) is { } ownerKey
             ? new HeldLock(_client, ownerKey)
             : null;
 }

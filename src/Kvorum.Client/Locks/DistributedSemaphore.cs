@@ -41,9 +41,9 @@ public sealed class DistributedSemaphore
     /// waiters. A waiter that is paused or disconnected for longer than the lease's time to live joins the queue again.
     /// A cluster outage does not end the wait.
     /// </summary>
-    public async Task<HeldLock> AcquireAsync(CancellationToken cancel = default) =>
+    public async Task<HeldLock> AcquireAsync(CancellationToken cancellationToken = default) =>
         // An infinite wait never returns null.
-        (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false))!;
+        (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false))!;
 
     /// <summary>
     /// Tries to acquire a slot within <paramref name="wait"/>. With a zero wait, it succeeds only if a slot is free
@@ -55,8 +55,8 @@ public sealed class DistributedSemaphore
     /// the client's timeout applies to each request.
     /// </remarks>
     /// <exception cref="KvorumUnavailableException">The time ran out in an outage; nothing is held.</exception>
-    public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>
-        await _queue.AcquireAsync(value: null, wait, cancel).ConfigureAwait(false) is { } ownerKey
+    public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancellationToken = default) =>
+        await _queue.AcquireAsync(value: null, wait, cancellationToken).ConfigureAwait(false) is { } ownerKey
             ? new HeldLock(_client, ownerKey)
             : null;
 }

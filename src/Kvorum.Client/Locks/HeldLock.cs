@@ -80,7 +80,7 @@ public class HeldLock : IAsyncDisposable
     /// </summary>
     /// <exception cref="KvorumLockLostException">The lock is no longer held; neither branch ran.</exception>
     public async Task<TransactionResult> CommitAsync(
-        Transaction transaction, CallOptions? options = null, CancellationToken cancel = default)
+        Transaction transaction, CallOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         if (Lease.IsReplaced || HasLeftKey)
@@ -90,7 +90,8 @@ public class HeldLock : IAsyncDisposable
             throw LostException();
         }
 
-        var result = await Client.CommitAsync(transaction.OnlyWhile(IsHeld), options, cancel).ConfigureAwait(false);
+        var result = await Client.CommitAsync(transaction.OnlyWhile(IsHeld), options, cancellationToken)
+            .ConfigureAwait(false);
         if (result.Succeeded || result.Steps.Count == 0)
         {
             // A response without step results can only stand for one that was too large for the cluster to store for a
@@ -111,16 +112,19 @@ public class HeldLock : IAsyncDisposable
     /// <returns>The revision of the write.</returns>
     /// <exception cref="KvorumLockLostException">The lock is no longer held; nothing was changed.</exception>
     public async Task<long> PutAsync(
-        Bytes key, Bytes value, CallOptions? options = null, CancellationToken cancel = default) =>
-        (await CommitAsync(new Transaction().Then(Step.Put(key, value)), options, cancel).ConfigureAwait(false))
+        Bytes key, Bytes value, CallOptions? options = null, CancellationToken cancellationToken = default) =>
+        (await CommitAsync(new Transaction().Then(Step.Put(key, value)), options, cancellationToken)
+            .ConfigureAwait(false))
             .Revision;
 
     /// <summary>Deletes a key if the lock is still held.</summary>
     /// <returns>Whether the key existed.</returns>
     /// <exception cref="KvorumLockLostException">The lock is no longer held; nothing was changed.</exception>
-    public async Task<bool> DeleteAsync(Bytes key, CallOptions? options = null, CancellationToken cancel = default)
+    public async Task<bool> DeleteAsync(
+        Bytes key, CallOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var result = await CommitAsync(new Transaction().Then(Step.Delete(key)), options, cancel).ConfigureAwait(false);
+        var result = await CommitAsync(new Transaction().Then(Step.Delete(key)), options, cancellationToken)
+            .ConfigureAwait(false);
         return result.Steps[0].DeletedCount > 0;
     }
 
@@ -171,7 +175,8 @@ public class HeldLock : IAsyncDisposable
                 var options = new WatchOptions { FromRevision = seenRevision + 1, SkipsPuts = true };
                 var isGone = await Client.ForChangeAsync(range, options, reported => reported.Changes.Count > 0, stop)
                     .ConfigureAwait(false);
-                var found = isGone ? null : await Client.ListAsync(range, cancel: stop).ConfigureAwait(false);
+                var found = isGone ? null : await Client.ListAsync(range, cancellationToken: stop)
+                    .ConfigureAwait(false);
                 if (found is null || found.Items.Count == 0 || found.Items[0].CreateRevision != Token)
                 {
                     Lease.Lose($"the key {Key} was deleted");

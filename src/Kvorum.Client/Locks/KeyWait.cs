@@ -9,12 +9,12 @@ internal static class KeyWait
     /// </returns>
     public static async Task<bool> ForChangeAsync(
         this KvorumClient client, KeyRange range, WatchOptions options, Predicate<KeyChanges> matches,
-        CancellationToken cancel)
+        CancellationToken cancellationToken)
     {
         try
         {
             var watch = client.Watch(range, options with { SurvivesCompaction = true });
-            await foreach (var reported in watch.WithCancellation(cancel).ConfigureAwait(false))
+            await foreach (var reported in watch.WithCancellation(cancellationToken).ConfigureAwait(false))
             {
                 if (matches(reported))
                 {

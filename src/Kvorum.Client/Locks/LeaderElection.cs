@@ -16,7 +16,7 @@ namespace Kvorum.Client;
 /// </remarks>
 /// <example>
 /// <code>
-/// await using var leadership = await new LeaderElection(client, "scheduler").CampaignAsync("host-7", cancel);
+/// await using var leadership = await new LeaderElection(client, "scheduler").CampaignAsync("host-7", token);
 /// await ScheduleAsync(leadership.Lost);
 /// </code>
 /// </example>
@@ -53,9 +53,10 @@ public sealed class LeaderElection
     /// </summary>
     /// <param name="value">The value to publish as leader, such as an address.</param>
     /// <remarks>An outage does not end the wait.</remarks>
-    public async Task<Leadership> CampaignAsync(Bytes value, CancellationToken cancel = default)
+    public async Task<Leadership> CampaignAsync(Bytes value, CancellationToken cancellationToken = default)
     {
-        var ownerKey = await _queue.AcquireAsync(value, Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false);
+        var ownerKey = await _queue.AcquireAsync(value, Timeout.InfiniteTimeSpan, cancellationToken)
+            .ConfigureAwait(false);
         return new Leadership(_client, ownerKey!); // An infinite wait never returns null.
     }
 
@@ -64,17 +65,19 @@ public sealed class LeaderElection
     /// The leader's key and published value, with its fencing token as <see cref="KeyValue.CreateRevision"/>; null if
     /// there is no leader.
     /// </returns>
-    public async Task<KeyValue?> LeaderAsync(CallOptions? options = null, CancellationToken cancel = default) =>
-        (await FindAsync(options, cancel).ConfigureAwait(false)).Leader;
+    public async Task<KeyValue?> LeaderAsync(
+        CallOptions? options = null, CancellationToken cancellationToken = default) =>
+        (await FindAsync(options, cancellationToken).ConfigureAwait(false)).Leader;
 
     /// <summary>
     /// Yields the current leader, and then every change of the leader or its value. Null means that there is no leader.
     /// Short-lived states may be skipped, but the latest is always reported.
     /// </summary>
     /// <remarks>An outage does not end the enumeration.</remarks>
-    public async IAsyncEnumerable<KeyValue?> ObserveAsync([EnumeratorCancellation] CancellationToken cancel = default)
+    public async IAsyncEnumerable<KeyValue?> ObserveAsync(
+        [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        var (reported, revision) = await FindWhenUpAsync(cancel).ConfigureAwait(false);
+        var (reported, revision) = await FindWhenUpAsync(cancellationToken).ConfigureAwait(false);
         var replaced = _client.ClusterReplaced;
         yield return reported;
         while (true)
@@ -83,8 +86,8 @@ public sealed class LeaderElection
             await _client.ForChangeAsync(
                 _queue.Range, new WatchOptions { FromRevision = revision + 1, Replaced = replaced },
                 reported => key is null || reported.Changes.Any(change => change.Key == key),
-                cancel).ConfigureAwait(false);
-            (var leader, revision) = await FindWhenUpAsync(cancel).ConfigureAwait(false);
+                cancellationToken).ConfigureAwait(false);
+            (var leader, revision) = await FindWhenUpAsync(cancellationToken).ConfigureAwait(false);
             replaced = _client.ClusterReplaced;
             if (leader != reported)
             {
@@ -94,13 +97,14 @@ public sealed class LeaderElection
         }
     }
 
-    private Task<(KeyValue? Leader, long Revision)> FindWhenUpAsync(CancellationToken cancel) =>
-        _client.ThroughOutagesAsync(() => FindAsync(options: null, cancel), cancel);
+    private Task<(KeyValue? Leader, long Revision)> FindWhenUpAsync(CancellationToken cancellationToken) =>
+        _client.ThroughOutagesAsync(() => FindAsync(options: null, cancellationToken), cancellationToken);
 
-    private async Task<(KeyValue? Leader, long Revision)> FindAsync(CallOptions? options, CancellationToken cancel)
+    private async Task<(KeyValue? Leader, long Revision)> FindAsync(
+        CallOptions? options, CancellationToken cancellationToken)
     {
         var first = new ListOptions { Timeout = options?.Timeout, Order = KeyOrder.CreateRevision, Limit = 1 };
-        var (contenders, revision) = await _queue.ListAsync(first, cancel).ConfigureAwait(false);
+        var (contenders, revision) = await _queue.ListAsync(first, cancellationToken).ConfigureAwait(false);
         return (contenders.Count > 0 ? contenders[0] : null, revision);
     }
 }

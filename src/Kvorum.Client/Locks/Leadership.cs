@@ -13,8 +13,9 @@ public sealed class Leadership : HeldLock
 
     /// <summary>Changes the leader's published value.</summary>
     /// <exception cref="KvorumLockLostException">The leadership was lost; nothing was changed.</exception>
-    public Task ProclaimAsync(Bytes value, CallOptions? options = null, CancellationToken cancel = default) =>
-        CommitAsync(new Transaction().Then(Step.Put(Key, value, LeaseId)), options, cancel);
+    public Task ProclaimAsync(
+        Bytes value, CallOptions? options = null, CancellationToken cancellationToken = default) =>
+        CommitAsync(new Transaction().Then(Step.Put(Key, value, LeaseId)), options, cancellationToken);
 
     /// <summary>Gives up the leadership, so that the next candidate is elected. Equivalent to disposing.</summary>
     public Task ResignAsync() => DisposeAsync().AsTask();

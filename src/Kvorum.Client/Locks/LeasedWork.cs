@@ -15,21 +15,23 @@ internal static class LeasedWork
     /// latest when the lease expires.
     /// </exception>
     public static Task<T?> RunAsync<T>(
-        KvorumClient client, TimeSpan ttl, Func<Lease, CancellationToken, Task<T?>> work, CancellationToken cancel,
+        KvorumClient client, TimeSpan ttl, Func<Lease, CancellationToken, Task<T?>> work,
+        CancellationToken cancellationToken,
         WaitLimit? limit = null)
         where T : class
     {
         Lease? last = null;
         return client.ThroughOutagesAsync(
-            () => RunAsync(client, NextLeaseAsync, work, limit, cancel), cancel, limit?.Over ?? default);
+            () => RunAsync(client, NextLeaseAsync, work, limit, cancellationToken), cancellationToken,
+            limit?.Over ?? default);
 
         async Task<Lease> NextLeaseAsync() =>
-            last = await GrantAsync(client, ttl, last, limit, cancel).ConfigureAwait(false);
+            last = await GrantAsync(client, ttl, last, limit, cancellationToken).ConfigureAwait(false);
     }
 
     private static async Task<T?> RunAsync<T>(
         KvorumClient client, Func<Task<Lease>> grant, Func<Lease, CancellationToken, Task<T?>> work, WaitLimit? limit,
-        CancellationToken cancel)
+        CancellationToken cancellationToken)
         where T : class
     {
         var options = client.Options;
@@ -40,20 +42,20 @@ internal static class LeasedWork
             var isUnreachable = false;
             try
             {
-                using var either = CancellationTokenSource.CreateLinkedTokenSource(cancel, lease.Lost);
+                using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Lost);
                 done = await work(lease, either.Token).ConfigureAwait(false);
                 return done;
             }
             catch (Exception e) when (
-                !cancel.IsCancellationRequested && !client.IsClosing && HasEnded(lease)
+                !cancellationToken.IsCancellationRequested && !client.IsClosing && HasEnded(lease)
                 && e is OperationCanceledException or KvorumRefusedException)
             {
                 // Retry with a new lease. This one was lost, as when the process was paused or the cluster was
                 // unavailable for longer than its TTL.
             }
-            catch (OperationCanceledException e) when (e.Hides(cancel))
+            catch (OperationCanceledException e) when (e.Hides(cancellationToken))
             {
-                throw e.With(cancel);
+                throw e.With(cancellationToken);
             }
             catch (KvorumOutcomeUnknownException e)
             {
@@ -84,16 +86,16 @@ internal static class LeasedWork
     /// lock behind its own key from the previous lease.
     /// </param>
     private static async Task<Lease> GrantAsync(
-        KvorumClient client, TimeSpan ttl, Lease? former, WaitLimit? limit, CancellationToken cancel)
+        KvorumClient client, TimeSpan ttl, Lease? former, WaitLimit? limit, CancellationToken cancellationToken)
     {
         try
         {
             if (former is { IsReplaced: false })
             {
-                await client.RevokeLeaseAsync(former.Id, Options(), cancel).ConfigureAwait(false);
+                await client.RevokeLeaseAsync(former.Id, Options(), cancellationToken).ConfigureAwait(false);
             }
 
-            return await client.GrantLeaseAsync(ttl, Options(), cancel).ConfigureAwait(false);
+            return await client.GrantLeaseAsync(ttl, Options(), cancellationToken).ConfigureAwait(false);
         }
         catch (KvorumOutcomeUnknownException e)
         {

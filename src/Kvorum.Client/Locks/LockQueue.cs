@@ -32,11 +32,11 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     /// The maximum wait. Zero checks once, and <see cref="Timeout.InfiniteTimeSpan"/> has no limit.
     /// </param>
     /// <returns>Null on timeout. After a timeout or an exception, the contender has left the queue.</returns>
-    public async Task<LockOwnerKey?> AcquireAsync(Bytes? value, TimeSpan wait, CancellationToken cancel)
+    public async Task<LockOwnerKey?> AcquireAsync(Bytes? value, TimeSpan wait, CancellationToken cancellationToken)
     {
         using var limit = new WaitLimit(wait, client.Options);
         using var span = LockSpans.Start(Kind);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, limit.GivenUp);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.GivenUp);
         Lease? waiting = null;
         try
         {
@@ -67,9 +67,9 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
                     end.Token, limit)
                     .ConfigureAwait(false);
             }
-            catch (OperationCanceledException e) when (e.Hides(cancel))
+            catch (OperationCanceledException e) when (e.Hides(cancellationToken))
             {
-                throw e.With(cancel);
+                throw e.With(cancellationToken);
             }
             catch (OperationCanceledException) when (limit.GivenUp.IsCancellationRequested)
             {
@@ -85,13 +85,13 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     /// skipped, so that unrelated data cannot block the lock forever.
     /// </summary>
     public async Task<(IReadOnlyList<KeyValue> Places, long Revision)> ListAsync(
-        ListOptions options, CancellationToken cancel)
+        ListOptions options, CancellationToken cancellationToken)
     {
         var wanted = options.Limit;
         var page = options;
         while (true)
         {
-            var found = await client.ListAsync(Range, page, cancel).ConfigureAwait(false);
+            var found = await client.ListAsync(Range, page, cancellationToken).ConfigureAwait(false);
             KeyValue[] contenders = [.. found.Items.Where(IsContender)];
             if (contenders.Length >= wanted || !found.HasMore)
             {
@@ -107,11 +107,11 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         && item.Key == string.Create(CultureInfo.InvariantCulture, $"{name}/{item.LeaseId:x}");
 
     private async Task<LockOwnerKey?> AcquireAsync(
-        Lease lease, Bytes? value, WaitLimit limit, Action onHeld, CancellationToken cancel)
+        Lease lease, Bytes? value, WaitLimit limit, Action onHeld, CancellationToken cancellationToken)
     {
         Bytes key = $"{name}/{lease}";
         limit.OnResponse();
-        var token = await EnterAsync(lease, key, value, limit, cancel).ConfigureAwait(false);
+        var token = await EnterAsync(lease, key, value, limit, cancellationToken).ConfigureAwait(false);
         limit.OnResponse();
         var options = new ListOptions
         {
@@ -124,12 +124,14 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         for (var onWaiting = OnWaiting; ; onWaiting = null)
         {
             var isLastCheck = limit.Over.IsCancellationRequested;
-            var (contenders, revision) = await ListAsync(options with { Timeout = limit.RequestTimeout }, cancel)
+            var (contenders, revision) = await ListAsync(
+                options with { Timeout = limit.RequestTimeout }, cancellationToken)
                 .ConfigureAwait(false);
             if (contenders.Count == 0 || contenders[0].Key != key || lease.IsReplaced)
             {
                 lease.Lose($"the key {key} was deleted or restored");
-                throw new OperationCanceledException(cancel); // LeasedWork then retries with a new lease and key.
+                throw new OperationCanceledException(
+                    cancellationToken); // LeasedWork then retries with a new lease and key.
             }
 
             var before = contenders.Skip(1).Take(holdersMax).Select(item => item.Key).ToHashSet();
@@ -146,7 +148,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
 
             onHeld();
             onWaiting?.Invoke(contenders[1]);
-            await WaitForDeleteAsync(before, revision + 1, limit.Over, cancel).ConfigureAwait(false);
+            await WaitForDeleteAsync(before, revision + 1, limit.Over, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -156,7 +158,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     /// under that prefix as a candidate.
     /// </summary>
     /// <returns>The revision that created the key.</returns>
-    private async Task<long> EnterAsync(Lease lease, Bytes key, Bytes? value, WaitLimit limit, CancellationToken cancel)
+    private async Task<long> EnterAsync(
+        Lease lease, Bytes key, Bytes? value, WaitLimit limit, CancellationToken cancellationToken)
     {
         Bytes claim = LockClaim.Of(value is null ? Kind : "election", holdersMax, client.Time.GetUtcNow());
         if (value is { } published && !_isClaimRefused)
@@ -165,7 +168,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             {
                 var both = new Transaction()
                     .Then(Step.Put(key, published, lease.Id), Step.Put($"{name}.candidate.{lease}", claim, lease.Id));
-                return (await client.CommitAsync(both, options: null, cancel).ConfigureAwait(false)).Revision;
+                return (await client.CommitAsync(both, options: null, cancellationToken)
+                    .ConfigureAwait(false)).Revision;
             }
             catch (KvorumRefusedException e)
             {
@@ -176,24 +180,25 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         }
 
         var options = new PutOptions { LeaseId = lease.Id, Timeout = limit.RequestTimeout };
-        return await client.PutAsync(key, value ?? claim, options, cancel).ConfigureAwait(false);
+        return await client.PutAsync(key, value ?? claim, options, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Completes when one of the keys is deleted or the wait times out.</summary>
     private async Task WaitForDeleteAsync(
-        HashSet<Bytes> before, long fromRevision, CancellationToken deadline, CancellationToken cancel)
+        HashSet<Bytes> before, long fromRevision, CancellationToken deadline, CancellationToken cancellationToken)
     {
         // Watch a single predecessor if possible, so that a release wakes only one waiter.
         var range = before.Count == 1 ? KeyRange.Of(before.First()) : Range;
         var options = new WatchOptions { FromRevision = fromRevision, SkipsPuts = true };
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline, cancel);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline, cancellationToken);
         try
         {
             await client.ForChangeAsync(
                 range, options, reported => reported.Changes.Any(change => before.Contains(change.Key)), either.Token)
                 .ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (deadline.IsCancellationRequested && !cancel.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (deadline.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
             // The wait has timed out, and the caller checks the queue one last time.
         }

@@ -15,7 +15,8 @@ internal static class OutageWait
     /// </summary>
     /// <param name="deadline">Ends the retries: once it is cancelled, the next failure is thrown.</param>
     public static async Task<T> ThroughOutagesAsync<T>(
-        this KvorumClient client, Func<Task<T>> call, CancellationToken cancel, CancellationToken deadline = default)
+        this KvorumClient client, Func<Task<T>> call, CancellationToken cancellationToken,
+        CancellationToken deadline = default)
     {
         while (true)
         {
@@ -26,7 +27,7 @@ internal static class OutageWait
             catch (KvorumUnavailableException e) when (client.Options.WaitsThroughOutages
                 && !deadline.IsCancellationRequested && e.IsOutage)
             {
-                await Task.Delay(RetryPause, client.Time, cancel).ConfigureAwait(false);
+                await Task.Delay(RetryPause, client.Time, cancellationToken).ConfigureAwait(false);
             }
         }
     }

@@ -28,10 +28,10 @@ public sealed class QuotaClient
     /// <returns>Warnings, such as that a limit is below the current use.</returns>
     /// <exception cref="ArgumentOutOfRangeException">A limit is negative.</exception>
     public Task<IReadOnlyList<string>> SetPrefixAsync(
-        Bytes prefix, PrefixLimits limits, CancellationToken cancel = default)
+        Bytes prefix, PrefixLimits limits, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(limits);
-        return SetAsync(PathOfPrefix(prefix), QuotaJson.Of(limits), cancel);
+        return SetAsync(PathOfPrefix(prefix), QuotaJson.Of(limits), cancellationToken);
     }
 
     /// <summary>
@@ -40,37 +40,39 @@ public sealed class QuotaClient
     /// </summary>
     /// <returns>Warnings, such as that the user does not exist.</returns>
     /// <exception cref="ArgumentOutOfRangeException">A limit is negative.</exception>
-    public Task<IReadOnlyList<string>> SetUserAsync(string user, UserLimits limits, CancellationToken cancel = default)
+    public Task<IReadOnlyList<string>> SetUserAsync(
+        string user, UserLimits limits, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(limits);
-        return SetAsync(PathOfUser(user), QuotaJson.Of(limits), cancel);
+        return SetAsync(PathOfUser(user), QuotaJson.Of(limits), cancellationToken);
     }
 
     /// <summary>Sets the default limits, which apply to every user who has no individual limits.</summary>
     /// <returns>Warnings, such as that authentication is off.</returns>
     /// <exception cref="ArgumentOutOfRangeException">A limit is negative.</exception>
-    public Task<IReadOnlyList<string>> SetDefaultAsync(UserLimits limits, CancellationToken cancel = default)
+    public Task<IReadOnlyList<string>> SetDefaultAsync(UserLimits limits, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(limits);
-        return SetAsync("default", QuotaJson.Of(limits), cancel);
+        return SetAsync("default", QuotaJson.Of(limits), cancellationToken);
     }
 
     /// <summary>Removes the quota on exactly this prefix. Returns false if there was none.</summary>
-    public Task<bool> RemovePrefixAsync(Bytes prefix, CancellationToken cancel = default) =>
-        RemoveAsync(PathOfPrefix(prefix), cancel);
+    public Task<bool> RemovePrefixAsync(Bytes prefix, CancellationToken cancellationToken = default) =>
+        RemoveAsync(PathOfPrefix(prefix), cancellationToken);
 
     /// <summary>Removes a user's own quota. Returns false if there was none.</summary>
-    public Task<bool> RemoveUserAsync(string user, CancellationToken cancel = default) =>
-        RemoveAsync(PathOfUser(user), cancel);
+    public Task<bool> RemoveUserAsync(string user, CancellationToken cancellationToken = default) =>
+        RemoveAsync(PathOfUser(user), cancellationToken);
 
     /// <summary>Removes the default quota of users. Returns false if there was none.</summary>
-    public Task<bool> RemoveDefaultAsync(CancellationToken cancel = default) => RemoveAsync("default", cancel);
+    public Task<bool> RemoveDefaultAsync(CancellationToken cancellationToken = default) =>
+        RemoveAsync("default", cancellationToken);
 
     /// <summary>
     /// Lists quotas with their usage. A user other than root sees only that user's own quota and the quotas of the
     /// prefixes that the user may read.
     /// </summary>
-    public async Task<QuotaList> ListAsync(CancellationToken cancel = default)
+    public async Task<QuotaList> ListAsync(CancellationToken cancellationToken = default)
     {
         var prefixes = new List<PrefixUsage>();
         var users = new List<UserUsage>();
@@ -80,7 +82,7 @@ public sealed class QuotaClient
             prefixes.AddRange(QuotaJson.Items(page, "prefixes", QuotaJson.PrefixOf));
             users.AddRange(QuotaJson.Items(page, "users", QuotaJson.UserOf));
             usual = usual == new UserLimits() ? QuotaJson.UserLimitsOf(page.GetProperty("default")) : usual;
-        }, cancel).ConfigureAwait(false);
+        }, cancellationToken).ConfigureAwait(false);
         return new QuotaList(prefixes, users, usual);
     }
 
@@ -95,7 +97,7 @@ public sealed class QuotaClient
     /// </param>
     /// <param name="limit">How many of the largest prefixes to return, from 1 to 1,000.</param>
     public async Task<StoreUsage> GetUsageAsync(
-        Bytes prefix = default, string delimiter = "/", int limit = 100, CancellationToken cancel = default)
+        Bytes prefix = default, string delimiter = "/", int limit = 100, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(delimiter);
         ArgumentOutOfRangeException.ThrowIfLessThan(limit, 1);
@@ -105,7 +107,7 @@ public sealed class QuotaClient
             $"/v1/usage?prefix={Escape(prefix)}&delimiter={Escape(delimiter)}&limit={limit}&",
             page => usage = Merge(
                 usage, new(QuotaJson.PrefixOf(page), QuotaJson.Items(page, "prefixes", QuotaJson.PrefixOf)), limit),
-            cancel).ConfigureAwait(false);
+            cancellationToken).ConfigureAwait(false);
         return usage with { Largest = [.. usage.Largest.Take(limit)] };
     }
 
@@ -113,22 +115,25 @@ public sealed class QuotaClient
     /// Sums the load of each user over the client's endpoints, without needing a quorum. Users other than root see only
     /// their own load.
     /// </summary>
-    public async Task<ClusterLoad> GetLoadAsync(CancellationToken cancel = default) => await GetLoadAsync(
-        (await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false)).Select(one => (one, _invoker.Login.Basic)),
-        cancel).ConfigureAwait(false);
+    public async Task<ClusterLoad> GetLoadAsync(CancellationToken cancellationToken = default) => await GetLoadAsync(
+        (await _invoker.Pool.EndpointsAsync(
+            cancellationToken).ConfigureAwait(false)).Select(one => (one, _invoker.Login.Basic)),
+        cancellationToken).ConfigureAwait(false);
 
     /// <summary>Sums the load of each user over the given nodes, which need not be among the endpoints.</summary>
-    internal Task<ClusterLoad> GetLoadAtAsync(IEnumerable<Uri> nodes, CancellationToken cancel) => GetLoadAsync(
+    internal Task<ClusterLoad> GetLoadAtAsync(IEnumerable<Uri> nodes, CancellationToken cancellationToken) =>
+        GetLoadAsync(
         nodes.Select(url => (_invoker.Pool.At(url), _options.SafeAmong([url]) is [] ? null : _invoker.Login.Basic)),
-        cancel);
+        cancellationToken);
 
     /// <summary>
     /// Returns how many leases a user holds, and their ids up to the limit. It also works for a deleted user.
     /// </summary>
-    internal async Task<(long Count, long[] Ids)> ListLeasesAsync(string user, int limit, CancellationToken cancel)
+    internal async Task<(long Count, long[] Ids)> ListLeasesAsync(
+        string user, int limit, CancellationToken cancellationToken)
     {
         var request = RestRequest.Get($"/v1/usage/leases?user={Escape(user)}&limit={limit}");
-        return Read(await SendAsync(request, cancel).ConfigureAwait(false), json => (
+        return Read(await SendAsync(request, cancellationToken).ConfigureAwait(false), json => (
             json.GetProperty("count").GetInt64(),
             QuotaJson.Items(json, "leases", id => Convert.ToInt64($"{id}", fromBase: 16))));
     }
@@ -150,16 +155,17 @@ public sealed class QuotaClient
     }
 
     private async Task<ClusterLoad> GetLoadAsync(
-        IEnumerable<(Endpoint Endpoint, string? Password)> nodes, CancellationToken cancel)
+        IEnumerable<(Endpoint Endpoint, string? Password)> nodes, CancellationToken cancellationToken)
     {
         var request = RestRequest.Get("/v1/usage/users");
         var attempts = await Task.WhenAll(nodes.Select(async node => (node.Endpoint.Name, Attempt: await node.Endpoint
-            .SendAsync(request, node.Password, _options.Timeout, cancel).ConfigureAwait(false)))).ConfigureAwait(false);
+            .SendAsync(request, node.Password, _options.Timeout, cancellationToken).ConfigureAwait(false))))
+            .ConfigureAwait(false);
         var responses = attempts.Select(one => one.Attempt.Response).OfType<RestResponse>().ToList();
         if (!responses.Exists(response => response.IsSuccess))
         {
             // No node succeeded. Retry with failover, which waits for a node or throws a descriptive error.
-            responses = [await SendAsync(request, cancel).ConfigureAwait(false)];
+            responses = [await SendAsync(request, cancellationToken).ConfigureAwait(false)];
         }
 
         var reports = responses.Where(response => response.IsSuccess).Select(response => Read(response, json => (
@@ -190,26 +196,27 @@ public sealed class QuotaClient
         MemoryBytes = first.MemoryBytes + second.MemoryBytes,
     };
 
-    private async Task<IReadOnlyList<string>> SetAsync(string path, JsonObject limits, CancellationToken cancel)
+    private async Task<IReadOnlyList<string>> SetAsync(
+        string path, JsonObject limits, CancellationToken cancellationToken)
     {
         var request = RestRequest.Write(HttpMethod.Put, $"/v1/quotas/{path}", limits);
-        var response = await SendAsync(request, cancel).ConfigureAwait(false);
+        var response = await SendAsync(request, cancellationToken).ConfigureAwait(false);
         return Read(response, json => QuotaJson.Items(json, "warnings", warning => $"{warning}"));
     }
 
-    private async Task<bool> RemoveAsync(string path, CancellationToken cancel)
+    private async Task<bool> RemoveAsync(string path, CancellationToken cancellationToken)
     {
         var request = RestRequest.Write(HttpMethod.Delete, $"/v1/quotas/{path}", body: null);
-        return Read(await SendAsync(request, cancel).ConfigureAwait(false), json =>
+        return Read(await SendAsync(request, cancellationToken).ConfigureAwait(false), json =>
             json.GetProperty("existed").GetBoolean());
     }
 
-    private async Task ReadPagesAsync(string pathAndQuery, Action<JsonElement> add, CancellationToken cancel)
+    private async Task ReadPagesAsync(string pathAndQuery, Action<JsonElement> add, CancellationToken cancellationToken)
     {
         for (var cursor = ""; cursor is not null;)
         {
             var request = RestRequest.Get($"{pathAndQuery}cursor={Uri.EscapeDataString(cursor)}");
-            cursor = Read(await SendAsync(request, cancel).ConfigureAwait(false), page =>
+            cursor = Read(await SendAsync(request, cancellationToken).ConfigureAwait(false), page =>
             {
                 add(page);
                 return QuotaJson.Text(page, "next");
@@ -217,13 +224,13 @@ public sealed class QuotaClient
         }
     }
 
-    private async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel)
+    private async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancellationToken)
     {
         // Do not send to etcd: it may not serve plain HTTP on this port, which would look like an outage.
-        var endpoints = await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
+        var endpoints = await _invoker.Pool.EndpointsAsync(cancellationToken).ConfigureAwait(false);
         var response = Array.Exists(endpoints, endpoint => endpoint.IsEtcd)
             ? null
-            : await _invoker.SendAsync(request, cancel).ConfigureAwait(false);
+            : await _invoker.SendAsync(request, cancellationToken).ConfigureAwait(false);
         return response switch
         {
             null or { Status: 404 } => throw Unimplemented("The server has no quotas: it is etcd, or an older Kvorum."),

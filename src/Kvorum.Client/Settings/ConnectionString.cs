@@ -21,7 +21,7 @@ internal sealed class ConnectionString
             throw new ArgumentException($"Expected at most {CharactersMax} characters, found {text.Length}.");
         }
 
-        text = text.Trim().TrimStart('\uFEFF');
+        text = text.Trim();
         text = text is ['"', .., '"'] or ['\'', .., '\''] ? text[1..^1] : text;
         try
         {

@@ -53,9 +53,9 @@ internal static class EndpointUrl
 
     /// <summary>Resolves the URL's host to its distinct IP addresses.</summary>
     /// <exception cref="System.Net.Sockets.SocketException">The host cannot be resolved.</exception>
-    public static async Task<IEnumerable<IPAddress>> ResolveAsync(Uri url, CancellationToken cancel)
+    public static async Task<IEnumerable<IPAddress>> ResolveAsync(Uri url, CancellationToken cancellationToken)
     {
-        var addresses = await Dns.GetHostAddressesAsync(url.IdnHost, cancel).ConfigureAwait(false);
+        var addresses = await Dns.GetHostAddressesAsync(url.IdnHost, cancellationToken).ConfigureAwait(false);
         return addresses.Distinct();
     }
 

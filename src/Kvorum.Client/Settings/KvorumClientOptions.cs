@@ -149,7 +149,7 @@ public sealed record KvorumClientOptions
         ArgumentNullException.ThrowIfNull(endpoints);
         return [.. endpoints
             .Split(',', StringSplitOptions.TrimEntries)
-            .Select(text => text.Trim('"', '\'', ' ', '\uFEFF'))
+            .Select(text => text.Trim('"', '\'', ' '))
             .Where(text => text.Length > 0)
             .Select(text => ParseUrl(text, defaultScheme))];
     }

@@ -23,15 +23,15 @@ internal sealed class WatchStream : IDisposable
     private V3.WatchResponse? _first;
     private int _isAsking;
 
-    public WatchStream(Endpoint endpoint, TimeProvider time, WatchOptions options, CancellationToken cancel)
+    public WatchStream(Endpoint endpoint, TimeProvider time, WatchOptions options, CancellationToken cancellationToken)
     {
         _endpoint = endpoint;
         _checksVersion = options.GuardsAgainstOldEtcd;
         _time = time;
         _onData = endpoint.OnLargeData + options.OnData;
         _metadata = options.IsIdleConsumer ? (KvorumMetadata.IdleConsumer, "true") : null;
-        _cancel = cancel;
-        _end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        _cancel = cancellationToken;
+        _end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         _abandoned = endpoint.Liveness.Abandoned;
     }
 
@@ -170,9 +170,9 @@ internal sealed class WatchStream : IDisposable
     }
 
     private static async ValueTask<V3.WatchResponse> ReadAsync(
-        MessageReader<V3.WatchResponse> reader, CancellationToken cancel)
+        MessageReader<V3.WatchResponse> reader, CancellationToken cancellationToken)
     {
-        if (await reader.ReadAsync(cancel).ConfigureAwait(false) is { } response)
+        if (await reader.ReadAsync(cancellationToken).ConfigureAwait(false) is { } response)
         {
             return response;
         }

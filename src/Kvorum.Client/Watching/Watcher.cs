@@ -116,18 +116,18 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 
     /// <summary>Chooses the endpoint to try. If all of them have just failed, it waits briefly first.</summary>
     private async Task<(int Index, Endpoint Endpoint)> ChooseAsync(
-        int next, int failures, CancellationToken cancel, CancellationToken caller)
+        int next, int failures, CancellationToken cancellationToken, CancellationToken caller)
     {
         try
         {
-            var endpoints = await EndpointsAsync(cancel).ConfigureAwait(false);
+            var endpoints = await EndpointsAsync(cancellationToken).ConfigureAwait(false);
             if (failures > 0 && failures % endpoints.Length == 0)
             {
-                await Task.Delay(RoundPause, _invoker.Time, cancel).ConfigureAwait(false);
+                await Task.Delay(RoundPause, _invoker.Time, cancellationToken).ConfigureAwait(false);
             }
 
             var index = await SilenceProbe
-                .ChooseAsync(endpoints, next, isGrpc: true, _establishTimeout, _invoker.Time, cancel)
+                .ChooseAsync(endpoints, next, isGrpc: true, _establishTimeout, _invoker.Time, cancellationToken)
                 .ConfigureAwait(false);
             return (index, endpoints[index]);
         }
@@ -137,31 +137,31 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         }
     }
 
-    private async Task<Endpoint[]> EndpointsAsync(CancellationToken cancel)
+    private async Task<Endpoint[]> EndpointsAsync(CancellationToken cancellationToken)
     {
         for (var level = LogLevel.Warning; ; level = LogLevel.Debug)
         {
             try
             {
-                return await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
+                return await _invoker.Pool.EndpointsAsync(cancellationToken).ConfigureAwait(false);
             }
             catch (KvorumUnavailableException e)
             {
                 LogBreak(level, e.Message);
-                await Task.Delay(_establishTimeout, _invoker.Time, cancel).ConfigureAwait(false);
+                await Task.Delay(_establishTimeout, _invoker.Time, cancellationToken).ConfigureAwait(false);
             }
         }
     }
 
     /// <summary>Reads the next batch. Returns null if the stream has failed and the watch must reconnect.</summary>
     private async Task<KeyChanges?> NextAsync(
-        WatchStream stream, Endpoint endpoint, CancellationToken cancel, CancellationToken caller)
+        WatchStream stream, Endpoint endpoint, CancellationToken cancellationToken, CancellationToken caller)
     {
         try
         {
             if (!stream.IsOpen)
             {
-                _token = await _invoker.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
+                _token = await _invoker.Login.TokenAsync(endpoint, cancellationToken).ConfigureAwait(false);
                 _opened = _invoker.History.Now;
                 await stream.OpenAsync(Request(), _token, _establishTimeout).ConfigureAwait(false);
                 _stream = stream;
@@ -178,7 +178,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
                 }
                 else if (!response.Canceled)
                 {
-                    await CheckHistoryAsync(stream, cluster, revision, cancel).ConfigureAwait(false);
+                    await CheckHistoryAsync(stream, cluster, revision, cancellationToken).ConfigureAwait(false);
                     Volatile.Write(ref _establishedAt, revision);
                 }
 
@@ -232,13 +232,14 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// Throws if the watch's start revision belongs to a cluster that has since been restored or replaced.
     /// </summary>
     /// <param name="revision">The node's revision when it confirmed the watch.</param>
-    private async Task CheckHistoryAsync(WatchStream stream, ulong cluster, long revision, CancellationToken cancel)
+    private async Task CheckHistoryAsync(
+        WatchStream stream, ulong cluster, long revision, CancellationToken cancellationToken)
     {
         if (_invoker.History.IsNew(cluster))
         {
             // The cluster id has changed. Make a linearizable read first, because a lagging node may not know yet that
             // the new cluster was migrated from the old cluster, so that the old revisions are still valid.
-            await ReadLinearizablyAsync(cancel).ConfigureAwait(false);
+            await ReadLinearizablyAsync(cancellationToken).ConfigureAwait(false);
         }
 
         _invoker.History.Observe(_opened, cluster, revision, stream.Hints, isLinearizable: false);
@@ -250,12 +251,13 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         else if (revision < Math.Min(Revision, _opened.Revision) && !_replaced.IsCancellationRequested)
         {
             // Find out whether the node merely lags, or the cluster's revision went back.
-            await ReadLinearizablyAsync(cancel).ConfigureAwait(false);
+            await ReadLinearizablyAsync(cancellationToken).ConfigureAwait(false);
         }
 
         if (_replaced.IsCancellationRequested)
         {
-            var oldest = revision > Revision ? await FindCompactionAsync(stream, cancel).ConfigureAwait(false) : null;
+            var oldest = revision > Revision ? await FindCompactionAsync(
+                stream, cancellationToken).ConfigureAwait(false) : null;
             throw new KvorumCompactedException(oldest) { IsClusterReplaced = true };
         }
 
@@ -268,11 +270,11 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// <summary>
     /// Makes a linearizable read, so that <see cref="ClusterHistory"/> observes the cluster's current id and revision.
     /// </summary>
-    private async Task ReadLinearizablyAsync(CancellationToken cancel)
+    private async Task ReadLinearizablyAsync(CancellationToken cancellationToken)
     {
         try
         {
-            await _invoker.ReadAsync(EtcdMethods.Range, CountOfFirstKey(), _establishTimeout, cancel)
+            await _invoker.ReadAsync(EtcdMethods.Range, CountOfFirstKey(), _establishTimeout, cancellationToken)
                 .ConfigureAwait(false);
         }
         catch (KvorumClientException e)
@@ -285,7 +287,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// Whether the cluster still has the history that the watch needs to resume. The revision of an idle watch may be
     /// long compacted, and then only its present stream can go on, once its node responds again.
     /// </summary>
-    private async Task<bool> CanResumeAsync(CancellationToken cancel)
+    private async Task<bool> CanResumeAsync(CancellationToken cancellationToken)
     {
         var read = CountOfFirstKey();
         read.Serializable = true;
@@ -294,12 +296,13 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         {
             try
             {
-                await _invoker.ReadAsync(EtcdMethods.Range, read, _establishTimeout, cancel).ConfigureAwait(false);
+                await _invoker.ReadAsync(EtcdMethods.Range, read, _establishTimeout, cancellationToken)
+                    .ConfigureAwait(false);
                 break;
             }
             catch (KvorumUnavailableException)
             {
-                await Task.Delay(RoundPause, _invoker.Time, cancel).ConfigureAwait(false);
+                await Task.Delay(RoundPause, _invoker.Time, cancellationToken).ConfigureAwait(false);
             }
             catch (KvorumClientException e)
             {
@@ -322,11 +325,11 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// It requests a progress notification and reads one response, because a node reports such a compaction before it
     /// sends any progress notification.
     /// </summary>
-    private async Task<long?> FindCompactionAsync(WatchStream stream, CancellationToken cancel)
+    private async Task<long?> FindCompactionAsync(WatchStream stream, CancellationToken cancellationToken)
     {
         await stream.RequestProgressAsync().ConfigureAwait(false);
         var next = stream.ReadAsync(_canResume).AsTask().MayBeAbandoned();
-        await ((Task)next.WaitAsync(_establishTimeout, _invoker.Time, cancel))
+        await ((Task)next.WaitAsync(_establishTimeout, _invoker.Time, cancellationToken))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return next is { IsCompletedSuccessfully: true, Result.CompactRevision: > 0 and var oldest } ? oldest : null;
     }

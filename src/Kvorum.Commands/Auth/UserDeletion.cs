@@ -115,7 +115,7 @@ internal static class UserDeletion
         {
             await Parallel.ForEachAsync(ids, parallel, async (id, token) =>
             {
-                if (await cluster.RevokeLeaseAsync(id, cancel: token).ConfigureAwait(false))
+                if (await cluster.RevokeLeaseAsync(id, cancellationToken: token).ConfigureAwait(false))
                 {
                     Interlocked.Increment(ref revoked);
                 }

@@ -15,7 +15,7 @@ internal static class CompactCommand
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var oldest = parsed.GetRequiredValue(revision);
-            await cluster.CompactAsync(oldest, cancel: cancel).ConfigureAwait(false);
+            await cluster.CompactAsync(oldest, cancellationToken: cancel).ConfigureAwait(false);
             OutputFormat.PrintDone(
                 parsed.Format(), "OK", new() { ["compacted_revision"] = oldest });
             return ExitCode.Done;

@@ -22,7 +22,7 @@ internal static class DelCommand
             var range = KeyCalls.RangeOf(parsed.GetRequiredValue(key), isPrefix);
 
             // Use a transaction, whose response has both the revision and the number of deleted keys.
-            var done = await cluster.CommitAsync(new Transaction().Then(Step.Delete(range)), cancel: cancel)
+            var done = await cluster.CommitAsync(new Transaction().Then(Step.Delete(range)), cancellationToken: cancel)
                 .ConfigureAwait(false);
             var deleted = done.Steps[0].DeletedCount;
             if (deleted == 0)

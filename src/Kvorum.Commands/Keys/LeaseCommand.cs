@@ -34,7 +34,7 @@ internal static class LeaseCommand
     public static async Task<int> GrantAsync(
         KvorumClient cluster, long ttlSeconds, string format, CancellationToken cancel)
     {
-        var id = await cluster.GrantFixedLeaseAsync(TimeSpan.FromSeconds(ttlSeconds), cancel: cancel)
+        var id = await cluster.GrantFixedLeaseAsync(TimeSpan.FromSeconds(ttlSeconds), cancellationToken: cancel)
             .ConfigureAwait(false);
         if (format == OutputFormat.Json)
         {
@@ -47,7 +47,7 @@ internal static class LeaseCommand
 
     public static async Task<int> RevokeAsync(KvorumClient cluster, long id, string format, CancellationToken cancel)
     {
-        if (!await cluster.RevokeLeaseAsync(id, cancel: cancel).ConfigureAwait(false))
+        if (!await cluster.RevokeLeaseAsync(id, cancellationToken: cancel).ConfigureAwait(false))
         {
             throw NotFound(id);
         }
@@ -58,7 +58,7 @@ internal static class LeaseCommand
 
     public static async Task<int> ListAsync(KvorumClient cluster, string format, CancellationToken cancel)
     {
-        var ids = (await cluster.ListLeasesAsync(cancel: cancel).ConfigureAwait(false)).Select(LeaseText.Of);
+        var ids = (await cluster.ListLeasesAsync(cancellationToken: cancel).ConfigureAwait(false)).Select(LeaseText.Of);
         foreach (var line in format == OutputFormat.Json ? [OutputFormat.Document(ids.ToJson())] : ids)
         {
             Console.WriteLine(line);
@@ -69,7 +69,7 @@ internal static class LeaseCommand
 
     public static async Task<int> ShowAsync(KvorumClient cluster, long id, string format, CancellationToken cancel)
     {
-        var lease = await cluster.FindLeaseAsync(id, cancel: cancel).ConfigureAwait(false) ?? throw NotFound(id);
+        var lease = await cluster.FindLeaseAsync(id, cancel).ConfigureAwait(false) ?? throw NotFound(id);
         Print(format, lease, format == OutputFormat.Simple ? null : await UserOfAsync(cluster, lease, cancel)
             .ConfigureAwait(false));
         return ExitCode.Done;
@@ -129,7 +129,7 @@ internal static class LeaseCommand
             var asked = Stopwatch.StartNew();
             try
             {
-                left = await cluster.RenewLeaseAsync(lease, cancel: stop).ConfigureAwait(false)
+                left = await cluster.RenewLeaseAsync(lease, cancellationToken: stop).ConfigureAwait(false)
                     ?? throw NotFound(lease);
             }
             catch (KvorumClientException e) when (e is not KvorumRefusedException && renewed.Elapsed < left)

@@ -25,7 +25,7 @@ internal sealed class BatchWriter(KvorumClient cluster, CancellationToken cancel
     {
         try
         {
-            await cluster.CommitAsync(new Transaction().Else(PutOf(entry)), cancel: cancel).ConfigureAwait(false);
+            await cluster.CommitAsync(new Transaction().Else(PutOf(entry)), cancel).ConfigureAwait(false);
         }
         catch (KvorumRefusedException e) when (e.IsTooLarge)
         {
@@ -71,7 +71,7 @@ internal sealed class BatchWriter(KvorumClient cluster, CancellationToken cancel
         {
             Pending = batch[0];
             var puts = new Transaction().Then([.. batch.Select(PutOf)]);
-            await cluster.CommitAsync(puts, cancel: cancel).ConfigureAwait(false);
+            await cluster.CommitAsync(puts, cancellationToken: cancel).ConfigureAwait(false);
             Interlocked.Add(ref _written, batch.Count);
             Pending = null;
         }

@@ -181,7 +181,7 @@ internal static class MemberCommand
             var (report, _) = await new MemberCalls(cluster).ListAsync(cancel).ConfigureAwait(false);
             var member = report.Find(node) ?? throw new CommandFailedException(
                 ExitCode.Failed, $"Member: expected the name of a member, found '{node}'.");
-            await cluster.UpdateMemberAsync(Convert.ToUInt64(member.Id, 16), url, cancel: cancel).ConfigureAwait(false);
+            await cluster.UpdateMemberAsync(Convert.ToUInt64(member.Id, 16), url, cancel).ConfigureAwait(false);
             var text = MemberCalls.UrlText(url);
             OutputFormat.PrintDone(
                 parsed.Format(), $"The membership now lists {node} at {text}. Restart it with that peer URL.",

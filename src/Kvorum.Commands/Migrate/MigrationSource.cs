@@ -109,7 +109,7 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
         {
             var leases = new ConcurrentBag<LeaseReading>();
             await Parallel.ForEachAsync(
-                await member.ListLeasesAsync(cancel: cancel).ConfigureAwait(false),
+                await member.ListLeasesAsync(cancellationToken: cancel).ConfigureAwait(false),
                 new ParallelOptions { MaxDegreeOfParallelism = LeaseReadsMax, CancellationToken = cancel },
                 async (id, end) => leases.Add(await ReadLeaseAsync(member, id, end).ConfigureAwait(false)))
                 .ConfigureAwait(false);

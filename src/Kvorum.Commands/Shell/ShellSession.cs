@@ -101,7 +101,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
     private async Task<int> GetAsync(string key, CancellationToken cancel)
     {
         KeyCalls.Required(key);
-        var found = await cluster.CallAsync(link => link.GetAsync(key, cancel: cancel), cancel)
+        var found = await cluster.CallAsync(link => link.GetAsync(key, cancellationToken: cancel), cancel)
             .ConfigureAwait(false);
         if (found is null && KeyCalls.PrefixHint("get", key) is { } hint)
         {
@@ -123,7 +123,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
     private async Task<int> TxnAsync(string line, CommandWord[] arguments, CancellationToken cancel)
     {
         var plan = ShellTxn.Read(line, arguments);
-        var result = await cluster.CallAsync(link => link.CommitAsync(plan.ToTransaction(), cancel: cancel), cancel)
+        var result = await cluster.CallAsync(link => link.CommitAsync(plan.ToTransaction(), cancel), cancel)
             .ConfigureAwait(false);
         TxnCommand.Print(OutputFormat.Table, result, result.Succeeded ? plan.Then : plan.Else);
         return ExitCode.Done;
@@ -140,7 +140,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
     private async Task<int> DeleteAsync(string key, CancellationToken cancel)
     {
         KeyCalls.Required(key);
-        return await cluster.CallAsync(link => link.DeleteAsync(key, cancel: cancel), cancel).ConfigureAwait(false)
+        return await cluster.CallAsync(link => link.DeleteAsync(key, cancel), cancel).ConfigureAwait(false)
             ? Say($"Key {Shown(key)} deleted from store")
             : Missing(key);
     }

@@ -31,7 +31,7 @@ internal static class TxnCommand
             }
 
             var (plan, transaction) = Prepare(await ValueInput.ReadAsync("-", cancel).ConfigureAwait(false));
-            var result = await cluster.CommitAsync(transaction, cancel: cancel).ConfigureAwait(false);
+            var result = await cluster.CommitAsync(transaction, cancellationToken: cancel).ConfigureAwait(false);
             Print(parsed.Format(), result, result.Succeeded ? plan.Then : plan.Else);
             return ExitCode.Done;
         });

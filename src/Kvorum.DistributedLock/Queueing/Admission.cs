@@ -56,22 +56,22 @@ internal sealed record Admission
     /// <summary>Builds the value of a holder's or waiter's key, which identifies its process to operators.</summary>
     public Bytes Claim() => LockClaim.Of(_kind, HoldersMax, TimeProvider.System.GetUtcNow());
 
-    public KvorumDistributedLockHandle? TryAcquire(TimeSpan timeout, CancellationToken cancel) =>
-        RunAsync(MillisecondsOf(timeout), isBlocking: true, cancel).GetAwaiter().GetResult();
+    public KvorumDistributedLockHandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
+        RunAsync(MillisecondsOf(timeout), isBlocking: true, cancellationToken).GetAwaiter().GetResult();
 
-    public KvorumDistributedLockHandle Acquire(TimeSpan? timeout, CancellationToken cancel) =>
-        TryAcquire(timeout ?? Timeout.InfiniteTimeSpan, cancel) ?? throw TimedOut(timeout);
+    public KvorumDistributedLockHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
+        TryAcquire(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken) ?? throw TimedOut(timeout);
 
     /// <summary>
     /// Starts an acquisition. An invalid timeout throws synchronously; other errors surface through the task.
     /// </summary>
-    public Task<KvorumDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancel) =>
-        RunAsync(MillisecondsOf(timeout), isBlocking: false, cancel);
+    public Task<KvorumDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
+        RunAsync(MillisecondsOf(timeout), isBlocking: false, cancellationToken);
 
     /// <inheritdoc cref="TryAcquireAsync"/>
-    public Task<KvorumDistributedLockHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancel)
+    public Task<KvorumDistributedLockHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken)
     {
-        return RequireAsync(TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancel));
+        return RequireAsync(TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken));
 
         async Task<KvorumDistributedLockHandle> RequireAsync(Task<KvorumDistributedLockHandle?> attempt) =>
             await attempt.ConfigureAwait(false) ?? throw TimedOut(timeout);
@@ -94,25 +94,26 @@ internal sealed record Admission
     /// </param>
     /// <returns>Whether the task has completed.</returns>
     private static async ValueTask<bool> WaitAsync(
-        Task task, int milliseconds, bool isBlocking, CancellationToken cancel)
+        Task task, int milliseconds, bool isBlocking, CancellationToken cancellationToken)
     {
         if (isBlocking)
         {
-            return Task.WaitAny([task], milliseconds, cancel) == 0;
+            return Task.WaitAny([task], milliseconds, cancellationToken) == 0;
         }
 
-        await task.WaitAsync(TimeSpan.FromMilliseconds(milliseconds), cancel)
+        await task.WaitAsync(TimeSpan.FromMilliseconds(milliseconds), cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        cancel.ThrowIfCancellationRequested();
+        cancellationToken.ThrowIfCancellationRequested();
         return task.IsCompleted;
     }
 
     private TimeoutException TimedOut(TimeSpan? timeout) =>
         new($"The {_kind} '{Name}' was not acquired within {timeout}.");
 
-    private async Task<KvorumDistributedLockHandle?> RunAsync(int timeoutMs, bool isBlocking, CancellationToken cancel)
+    private async Task<KvorumDistributedLockHandle?> RunAsync(
+        int timeoutMs, bool isBlocking, CancellationToken cancellationToken)
     {
-        cancel.ThrowIfCancellationRequested();
+        cancellationToken.ThrowIfCancellationRequested();
         using var span = LockSpans.Start(_kind);
         var ticket = _session.Enqueue(this, isTimedOut: timeoutMs == 0);
         var admitted = ticket.Admitted.Task;
@@ -122,12 +123,12 @@ internal sealed record Admission
         {
             // A timeout of zero means "try once". Wait for that attempt without a limit here, because the Kvorum
             // client's own timeout already applies to it.
-            if (!await WaitAsync(admitted, timeoutMs == 0 ? Timeout.Infinite : timeoutMs, isBlocking, cancel)
+            if (!await WaitAsync(admitted, timeoutMs == 0 ? Timeout.Infinite : timeoutMs, isBlocking, cancellationToken)
                 .ConfigureAwait(false))
             {
                 _session.TimeOut(ticket);
                 var since = TimeProvider.System.GetTimestamp();
-                if (!await WaitAsync(admitted, GraceMs, isBlocking, cancel).ConfigureAwait(false))
+                if (!await WaitAsync(admitted, GraceMs, isBlocking, cancellationToken).ConfigureAwait(false))
                 {
                     _session.GiveUp(ticket);
                 }

@@ -16,7 +16,7 @@ internal sealed partial class LockSession
 
     private readonly KvorumClient _client;
     private readonly TimeSpan _ttl;
-    private readonly object _gate = new();
+    private readonly Lock _gate = new();
     private readonly Dictionary<string, TicketQueue> _queues = new(StringComparer.Ordinal);
 
     private LockSession(KvorumClient client, string keyPrefix, TimeSpan ttl)

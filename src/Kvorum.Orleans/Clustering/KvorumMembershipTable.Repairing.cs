@@ -15,7 +15,7 @@ internal sealed partial class KvorumMembershipTable
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _stop = new();
-    private readonly object _remembering = new();
+    private readonly Lock _remembering = new();
     private Task? _watching;
 
     /// <summary>
@@ -75,12 +75,12 @@ internal sealed partial class KvorumMembershipTable
         }
     }
 
-    private async Task<MembershipTableData> ReadRepairedAsync(CancellationToken cancel)
+    private async Task<MembershipTableData> ReadRepairedAsync(CancellationToken cancellationToken)
     {
         while (true)
         {
             var replaced = _connection.Client.ClusterReplaced;
-            var stored = await ReadStoredAsync(cancel).ConfigureAwait(false);
+            var stored = await ReadStoredAsync(cancellationToken).ConfigureAwait(false);
             if (replaced.IsCancellationRequested)
             {
                 continue; // Read again, because this table may be from either before or after the restore.
@@ -97,7 +97,7 @@ internal sealed partial class KvorumMembershipTable
                 .If(ETags.Matches(_version, stored.Version.VersionEtag))
                 .Then(Step.Put(_version, Rows.Encode(version)))
                 .Then([.. rows.Select(row => Step.Put(RowKey(row.SiloAddress), MemberRow.Encode(row)))]);
-            if ((await _connection.CommitAsync(_version, repair, cancel).ConfigureAwait(false)).Succeeded)
+            if ((await _connection.CommitAsync(_version, repair, cancellationToken).ConfigureAwait(false)).Succeeded)
             {
                 _connection.Logger.MembershipRepaired(stored.Version.Version, rows.Count, version);
             }

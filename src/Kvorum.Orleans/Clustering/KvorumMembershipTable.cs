@@ -140,25 +140,25 @@ internal sealed partial class KvorumMembershipTable : IMembershipTable, IDisposa
     private Bytes HeartbeatKey(SiloAddress silo) => _heartbeats.Key(silo.ToParsableString());
 
     private async Task<bool> WriteAsync(
-        MembershipEntry entry, TableVersion version, Condition[] rowConditions, CancellationToken cancel)
+        MembershipEntry entry, TableVersion version, Condition[] rowConditions, CancellationToken cancellationToken)
     {
         var key = RowKey(entry.SiloAddress);
         var write = new Transaction()
             .If([ETags.Matches(_version, version.VersionEtag), .. rowConditions])
             .Then(Step.Put(_version, Rows.Encode(version.Version)), Step.Put(key, MemberRow.Encode(entry)));
-        return (await _connection.CommitAsync(key, write, cancel).ConfigureAwait(false)).Succeeded;
+        return (await _connection.CommitAsync(key, write, cancellationToken).ConfigureAwait(false)).Succeeded;
     }
 
-    private async Task<MembershipTableData> ReadStoredAsync(CancellationToken cancel)
+    private async Task<MembershipTableData> ReadStoredAsync(CancellationToken cancellationToken)
     {
-        var (members, version) = await ScanAsync(cancel).ConfigureAwait(false);
+        var (members, version) = await ScanAsync(cancellationToken).ConfigureAwait(false);
         return new MembershipTableData(
             [.. members.Select(member => Tuple.Create(member.Entry, ETags.Of(member.Row.ModRevision)))], version);
     }
 
-    private async Task<(List<Member> Members, TableVersion Version)> ScanAsync(CancellationToken cancel)
+    private async Task<(List<Member> Members, TableVersion Version)> ScanAsync(CancellationToken cancellationToken)
     {
-        var items = await _connection.ScanAsync(_table.Range, cancel).ConfigureAwait(false);
+        var items = await _connection.ScanAsync(_table.Range, cancellationToken).ConfigureAwait(false);
         var byKey = items.ToDictionary(item => item.Key);
         var members = new List<Member>();
         foreach (var row in items.Where(item => item.Key.Span.StartsWith(_silos.Prefix.Span)))

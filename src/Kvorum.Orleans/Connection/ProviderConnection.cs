@@ -52,14 +52,14 @@ internal sealed class ProviderConnection : IDisposable
     /// Waits until Kvorum is available, by retrying a read under <paramref name="path"/>. If the cluster refuses the
     /// read, it fails without retrying.
     /// </summary>
-    public async Task StartAsync(KeyPath path, CancellationToken cancel)
+    public async Task StartAsync(KeyPath path, CancellationToken cancellationToken)
     {
         var startedAt = Stopwatch.GetTimestamp();
         while (true)
         {
             try
             {
-                await Client.GetAsync(path.Prefix, cancel: cancel).ConfigureAwait(false);
+                await Client.GetAsync(path.Prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
                 return;
             }
             catch (KvorumUnavailableException e) when (Stopwatch.GetElapsedTime(startedAt) < _options.StartTimeout)
@@ -77,23 +77,24 @@ internal sealed class ProviderConnection : IDisposable
                 throw Invalid($"User, Password, KeyPrefix: cannot read below '{path.Prefix}'. {e.Message}");
             }
 
-            await Task.Delay(StartPause, cancel).ConfigureAwait(false);
+            await Task.Delay(StartPause, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    public Task<KeyValue?> GetAsync(Bytes key, CancellationToken cancel) =>
-        TranslateAsync(Client.GetAsync(key, cancel: cancel), key);
+    public Task<KeyValue?> GetAsync(Bytes key, CancellationToken cancellationToken) =>
+        TranslateAsync(Client.GetAsync(key, cancellationToken: cancellationToken), key);
 
     /// <param name="key">The key to mention in error messages.</param>
-    public Task<TransactionResult> CommitAsync(Bytes key, Transaction transaction, CancellationToken cancel) =>
-        TranslateAsync(Client.CommitAsync(transaction, cancel: cancel), key);
+    public Task<TransactionResult> CommitAsync(
+        Bytes key, Transaction transaction, CancellationToken cancellationToken) =>
+        TranslateAsync(Client.CommitAsync(transaction, cancellationToken: cancellationToken), key);
 
-    public Task DeleteAsync(KeyPath path, CancellationToken cancel) =>
-        TranslateAsync(Client.DeleteAsync(path.Range, cancel: cancel), path.Prefix);
+    public Task DeleteAsync(KeyPath path, CancellationToken cancellationToken) =>
+        TranslateAsync(Client.DeleteAsync(path.Range, cancellationToken: cancellationToken), path.Prefix);
 
     /// <summary>Reads a range page by page, all at one revision.</summary>
-    public Task<List<KeyValue>> ScanAsync(KeyRange range, CancellationToken cancel) =>
-        TranslateAsync(ScanAgainIfCompactedAsync(range, cancel), range.From);
+    public Task<List<KeyValue>> ScanAsync(KeyRange range, CancellationToken cancellationToken) =>
+        TranslateAsync(ScanAgainIfCompactedAsync(range, cancellationToken), range.From);
 
     public void Dispose()
     {
@@ -123,14 +124,15 @@ internal sealed class ProviderConnection : IDisposable
         }
     }
 
-    private async Task<List<KeyValue>> ScanAgainIfCompactedAsync(KeyRange range, CancellationToken cancel)
+    private async Task<List<KeyValue>> ScanAgainIfCompactedAsync(KeyRange range, CancellationToken cancellationToken)
     {
         for (var attempt = 1; ; attempt++)
         {
             try
             {
                 List<KeyValue> items = [];
-                await foreach (var item in Client.ScanAsync(range, cancel: cancel).ConfigureAwait(false))
+                await foreach (var item in Client.ScanAsync(
+                    range, cancellationToken: cancellationToken).ConfigureAwait(false))
                 {
                     items.Add(item);
                 }

@@ -83,12 +83,13 @@ internal sealed class KvorumReminderTable : IReminderTable, IDisposable
 
     private KeyPath PathOf(GrainId grain) => PathOf(grain.GetUniformHashCode()).Append(grain);
 
-    private async Task<ReminderTableData> ScanAsync(KeyRange[] ranges, CancellationToken cancel)
+    private async Task<ReminderTableData> ScanAsync(KeyRange[] ranges, CancellationToken cancellationToken)
     {
         var entries = new List<ReminderEntry>();
         foreach (var range in ranges)
         {
-            entries.AddRange((await _connection.ScanAsync(range, cancel).ConfigureAwait(false)).Select(Decode));
+            entries.AddRange(
+                (await _connection.ScanAsync(range, cancellationToken).ConfigureAwait(false)).Select(Decode));
         }
 
         return new ReminderTableData(entries);

@@ -48,7 +48,7 @@ internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<
 
     public void Participate(ISiloLifecycle observer) => observer.Subscribe(
         OptionFormattingUtilities.Name<KvorumGrainStorage>(_name), _options.InitStage,
-        cancel => _connection.StartAsync(_states, cancel));
+        cancellationToken => _connection.StartAsync(_states, cancellationToken));
 
     public async Task ReadStateAsync<T>(
         string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
@@ -95,7 +95,7 @@ internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<
     private T Create<T>() => _activators.GetActivator<T>().Create();
 
     /// <summary>Writes a value, or deletes the key for null, and returns the new ETag.</summary>
-    private async Task<string?> ChangeAsync(Bytes key, string? eTag, Bytes? value, CancellationToken cancel)
+    private async Task<string?> ChangeAsync(Bytes key, string? eTag, Bytes? value, CancellationToken cancellationToken)
     {
         var valueBytes = value?.Length ?? 0;
         var requestBytes = valueBytes + (2 * key.Length) + EnvelopeBytes;
@@ -109,7 +109,7 @@ internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<
             .Then(value is { } bytes ? Step.Put(key, bytes) : Step.Delete(key));
         try
         {
-            var result = await _writes.CommitAsync(key, change, requestBytes, cancel).ConfigureAwait(false);
+            var result = await _writes.CommitAsync(key, change, requestBytes, cancellationToken).ConfigureAwait(false);
             return !result.Succeeded ? throw Conflict(key, eTag) : value is null ? null : ETags.Of(result.Revision);
         }
         catch (KvorumRefusedException e) when (e.IsTooLarge)

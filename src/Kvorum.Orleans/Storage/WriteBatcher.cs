@@ -19,23 +19,24 @@ internal sealed class WriteBatcher(KvorumClient client)
     private const int BatchWritesMax = 64;
     private const int BatchBytesMax = 128 * 1024;
 
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private readonly Dictionary<Bytes, Write> _waiting = [];
     private int _waitingBytes;
     private int _inFlight;
 
     /// <summary>Commits a transaction that changes only <paramref name="key"/>.</summary>
     /// <param name="bytes">The transaction's size.</param>
-    public Task<TransactionResult> CommitAsync(Bytes key, Transaction change, int bytes, CancellationToken cancel)
+    public Task<TransactionResult> CommitAsync(
+        Bytes key, Transaction change, int bytes, CancellationToken cancellationToken)
     {
-        cancel.ThrowIfCancellationRequested();
+        cancellationToken.ThrowIfCancellationRequested();
 
         // Send a write alone if it is too large for a batch, or if its trace is sampled, because a request can belong
         // to only one trace.
         var isAlone = Activity.Current is { Recorded: true } || bytes > BatchBytesMax;
-        return !isAlone && TryAdd(key, new Write(change, cancel), bytes) is { } added
-            ? added.WaitAsync(cancel)
-            : client.CommitAsync(change, cancel: cancel);
+        return !isAlone && TryAdd(key, new Write(change, cancellationToken), bytes) is { } added
+            ? added.WaitAsync(cancellationToken)
+            : client.CommitAsync(change, cancellationToken: cancellationToken);
     }
 
     /// <returns>
@@ -142,11 +143,11 @@ internal sealed class WriteBatcher(KvorumClient client)
         }
     }
 
-    private sealed class Write(Transaction change, CancellationToken cancel)
+    private sealed class Write(Transaction change, CancellationToken cancellationToken)
         : TaskCompletionSource<TransactionResult>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public Transaction Change => change;
 
-        public bool IsCancelled => cancel.IsCancellationRequested;
+        public bool IsCancelled => cancellationToken.IsCancellationRequested;
     }
 }

@@ -19,10 +19,10 @@ internal sealed class Registry(ILoggerFactory loggers, KvorumClient? client = nu
     /// Waits until a second has passed since an attempt began. It adds up to 250 ms of jitter, so that processes which
     /// lost the cluster together do not return together.
     /// </summary>
-    public Task PauseAsync(long attemptedAt, CancellationToken cancel)
+    public Task PauseAsync(long attemptedAt, CancellationToken cancellationToken)
     {
         var left = RetryPause - Time.GetElapsedTime(attemptedAt);
         var jitter = RetryPause * Random.Shared.NextDouble() / 4;
-        return Task.Delay(left > TimeSpan.Zero ? left + jitter : jitter, Time, cancel);
+        return Task.Delay(left > TimeSpan.Zero ? left + jitter : jitter, Time, cancellationToken);
     }
 }

@@ -88,7 +88,7 @@ internal sealed class LeasedEntry(Registry registry, RegistrationSettings settin
     }
 
     /// <summary>Also after a withdrawal for ill health, because callers may have kept the address since.</summary>
-    private async Task MarkAsStoppedAsync(CancellationToken cancel)
+    private async Task MarkAsStoppedAsync(CancellationToken cancellationToken)
     {
         if (!WasWritten)
         {
@@ -97,9 +97,11 @@ internal sealed class LeasedEntry(Registry registry, RegistrationSettings settin
 
         var lease = _attached ?? _lease;
         var isOwn = lease is null ? Condition.Missing(Key) : Condition.Lease(Key, lease.Id);
-        lease ??= _lease = await registry.Client.GrantLeaseAsync(settings.Ttl, Granting, cancel).ConfigureAwait(false);
+        lease ??= _lease = await registry.Client.GrantLeaseAsync(settings.Ttl, Granting, cancellationToken)
+            .ConfigureAwait(false);
         var mark = Step.Put(Key, EntryFormat.Instance.Serialize(entry with { IsStopped = true }), lease.Id);
-        await registry.Client.CommitAsync(new Transaction().If(isOwn).Then(mark), cancel: cancel).ConfigureAwait(false);
+        await registry.Client.CommitAsync(new Transaction().If(isOwn).Then(mark), cancellationToken: cancellationToken)
+            .ConfigureAwait(false);
     }
 
     /// <summary>
@@ -162,7 +164,7 @@ internal sealed class LeasedEntry(Registry registry, RegistrationSettings settin
             .If(Condition.Lease(Key, lease.Id), Condition.Value(Key, _value))
             .Else(Step.Put(Key, _value, lease.Id));
         WasWritten = true;
-        var result = await registry.Client.CommitAsync(write, cancel: stop).ConfigureAwait(false);
+        var result = await registry.Client.CommitAsync(write, cancellationToken: stop).ConfigureAwait(false);
 
         // Release the former lease only now. It often outlives an outage, and revoking it would have deleted the key.
         if (_attached is { } former && former != lease)
@@ -223,7 +225,7 @@ internal sealed class LeasedEntry(Registry registry, RegistrationSettings settin
         _hasCheckedReach = true;
         try
         {
-            var members = await registry.Client.ListMembersAsync(cancel: stop).ConfigureAwait(false);
+            var members = await registry.Client.ListMembersAsync(cancellationToken: stop).ConfigureAwait(false);
             if (members.SelectMany(member => member.PeerUrls)
                 .Any(url => ServiceUrl.Parse(url) is { IsLoopback: false }))
             {

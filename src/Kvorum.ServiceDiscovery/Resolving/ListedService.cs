@@ -17,7 +17,7 @@ internal sealed class ListedService(Registry registry, string listedName, string
     /// </summary>
     private static readonly TimeSpan TokenAgeMax = TimeSpan.FromMinutes(10);
 
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private readonly Dictionary<string, InstanceList> _lists = [];
     private CancellationTokenSource _changed = new();
     private long _changedAt = registry.Time.GetTimestamp();

@@ -81,7 +81,7 @@ internal sealed class RegistryCopy(Registry registry, string folder, string keyP
     private async Task FollowAsync(DistributedDictionary<ServiceEntry> entries, CancellationToken stop)
     {
         // Disposing the dictionary ends this enumeration. It cannot be disposed itself while a step is pending.
-        var changes = entries.Changes(cancel: stop).GetAsyncEnumerator(stop);
+        var changes = entries.Changes(cancellationToken: stop).GetAsyncEnumerator(stop);
         var next = changes.MoveNextAsync().AsTask(); // Subscribe first, so that no change is missed.
         var due = Task.CompletedTask;
         while (true)

@@ -78,7 +78,7 @@ internal sealed class CampaignCollections(KvorumClient client, TimeSpan ttl, Cam
 
     private async Task UpdateAsync(Random chance, CancellationToken cancel)
     {
-        _copy ??= await DistributedDictionary<long>.OpenAsync(client, "c/dictionary", cancel: cancel);
+        _copy ??= await DistributedDictionary<long>.OpenAsync(client, "c/dictionary", cancellationToken: cancel);
         var (revision, total) = (_copy.Revision, 0L);
         await ledger.WriteAsync(
             "dictionary", async _ => total = await _copy.AddOrUpdateAsync("total", 1, old => old + 1, cancel));
@@ -97,7 +97,7 @@ internal sealed class CampaignCollections(KvorumClient client, TimeSpan ttl, Cam
         using var early = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         Task opening = Task.WhenAll(
             Enumerable.Range(0, 8).Select(_ => client.Watch(KeyRange.Of("none")).FirstAsync(early.Token).AsTask()));
-        await (chance.Next(2) == 0 ? client.GetAsync("none", cancel: cancel) : Task.Delay(chance.Next(5), cancel))
+        await (chance.Next(2) == 0 ? client.GetAsync("none", cancel) : Task.Delay(chance.Next(5), cancel))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await early.CancelAsync();
         await opening.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

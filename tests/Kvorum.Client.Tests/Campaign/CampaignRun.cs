@@ -161,7 +161,7 @@ internal sealed class CampaignRun : IDisposable
 
         _lasting[1].Link.BytesPerSecond = ThinBytesPerSecond;
         await EventuallyAsync("a scan at 5 Mbit/s", async cancel => Assert.Equal(
-            3, await _lasting[1].Client.ScanAsync(KeyRange.Prefix("large/"), cancel: cancel).CountAsync(cancel)));
+            3, await _lasting[1].Client.ScanAsync(KeyRange.Prefix("large/"), cancel).CountAsync(cancel)));
         _lasting[1].Link.BytesPerSecond = null;
     }
 

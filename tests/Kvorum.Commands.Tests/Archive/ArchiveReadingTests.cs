@@ -21,7 +21,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         var times = new List<long>();
         for (var i = 0; i < 20; i++)
         {
-            await _node.Client.PutAsync("key", $"{i}", cancel: Cancel);
+            await _node.Client.PutAsync("key", $"{i}", cancellationToken: Cancel);
             times.Add(Now);
             await Wait.UntilAsync("the next millisecond", Wait.Usual, () => Now > times[^1]);
         }

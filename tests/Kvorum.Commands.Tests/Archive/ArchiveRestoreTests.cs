@@ -20,16 +20,16 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
     {
         await _node.StartAsync();
         var revision = await _node.PutAsync("key", "secret");
-        await _node.Client.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancel: Cancel);
-        await _node.Client.DeleteAsync("missing", cancel: Cancel);
-        await _node.Client.Auth.AddUserAsync("root", "pw", cancel: Cancel);
-        await _node.Client.Auth.GrantRoleAsync("root", "root", cancel: Cancel);
-        await _node.Client.Auth.EnableAsync(cancel: Cancel);
+        await _node.Client.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancellationToken: Cancel);
+        await _node.Client.DeleteAsync("missing", cancellationToken: Cancel);
+        await _node.Client.Auth.AddUserAsync("root", "pw", cancellationToken: Cancel);
+        await _node.Client.Auth.GrantRoleAsync("root", "root", cancellationToken: Cancel);
+        await _node.Client.Auth.EnableAsync(cancellationToken: Cancel);
         if (!isLast)
         {
             using var root = new KvorumClient(_node.Client.Options with { User = "root", Password = "pw" });
-            await root.DeleteAsync("key", cancel: Cancel);
-            await root.Auth.AddRoleAsync("later", cancel: Cancel);
+            await root.DeleteAsync("key", cancellationToken: Cancel);
+            await root.Auth.AddRoleAsync("later", cancellationToken: Cancel);
         }
 
         await _node.LogArchivedAsync();
@@ -151,7 +151,7 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
         ]));
         await _node.StartAsync(options);
         using var client = new KvorumClient(_node.Server.ClientUrls[0].ToString());
-        var revision = await client.PutAsync("key", name, cancel: Cancel);
+        var revision = await client.PutAsync("key", name, cancellationToken: Cancel);
         await _node.ArchivedAsync(revision);
         await _node.StopAsync();
         return revision - 1;

@@ -18,7 +18,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
     {
         await _node.StartAsync();
         await _node.PutAsync("key", "first");
-        await _node.Client.PutAsync("key", "just before the stop", cancel: Cancel);
+        await _node.Client.PutAsync("key", "just before the stop", cancellationToken: Cancel);
         await _node.StopAsync();
         Assert.Equal("just before the stop", _node.Restore(new PointInTime()));
 
@@ -31,7 +31,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         Directory.Delete(_node.Options().DataPath, recursive: true);
         await _node.StartAsync(_node.Options() with { IsTemporary = true }); // As if the archive had been unreadable.
         using var client = new Kvorum.Client.KvorumClient(_node.Server.ClientUrls[0].ToString());
-        await _node.ArchivedAsync(await client.PutAsync("key", "recreated", cancel: Cancel));
+        await _node.ArchivedAsync(await client.PutAsync("key", "recreated", cancellationToken: Cancel));
 
         Assert.Equal(
             [old.Timeline.ClusterId, old.Timeline.ClusterId], _node.Survey().Select(s => s.Timeline.ClusterId));
@@ -66,7 +66,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         _node.BeforePut = () => throw new IOException("No space left on device");
         for (var i = 0; i < 50; i++)
         {
-            await _node.Client.PutAsync("key", $"lost {i}", cancel: Cancel);
+            await _node.Client.PutAsync("key", $"lost {i}", cancellationToken: Cancel);
         }
 
         // Compacted entries stay on disk for a while.
@@ -97,11 +97,11 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         // Small writes come first, because a snapshot waits until the log is larger than the last one.
         // Each cut is then delayed by 10 s of the node's ticks, which a busy machine stretches.
         await Wait.UntilAsync("a compaction", 4 * Wait.Usual, async () =>
-            await _node.Client.PutAsync("small", "", cancel: Cancel) > 0
+            await _node.Client.PutAsync("small", "", cancellationToken: Cancel) > 0
             && _node.Server.Context.Status.LogStartIndex > 10);
         for (var i = 0; i < 8; i++)
         {
-            await _node.Client.PutAsync("large", value, cancel: Cancel);
+            await _node.Client.PutAsync("large", value, cancellationToken: Cancel);
         }
 
         await _node.PutAsync("key", "last");
@@ -119,7 +119,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         try
         {
             await Wait.UntilAsync("lag", Wait.Usual, async () =>
-                await _node.Client.PutAsync("key", "x", cancel: Cancel) > 0 && _node.Status.LagSeconds >= 2);
+                await _node.Client.PutAsync("key", "x", cancellationToken: Cancel) > 0 && _node.Status.LagSeconds >= 2);
             await _node.StopAsync().WaitAsync(Wait.Usual, Cancel);
         }
         finally

@@ -79,7 +79,7 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
     /// <summary>Each write gets a file of its own.</summary>
     public async Task<long> PutAsync(string key, string value)
     {
-        var revision = await Client.PutAsync(key, value, cancel: Cancel);
+        var revision = await Client.PutAsync(key, value, cancellationToken: Cancel);
         await ArchivedAsync(revision);
         return revision;
     }

@@ -119,7 +119,7 @@ public sealed class RetentionTests : IAsyncDisposable
         }
 
         await _node.StartAsync(_node.Options() with { Archive = null }, waits: false);
-        await _node.Client.PutAsync("key", "value", cancel: Cancel);
+        await _node.Client.PutAsync("key", "value", cancellationToken: Cancel);
         var target = new ArchiveTarget(
             _node.Options(), ArchiveSettings.Of(_node.Options())!, _node, // These options name an archive.
             () => (Node.KvorumNode)_node.Server.Context.Gate.RunningNode, _clock, NullLogger.Instance);

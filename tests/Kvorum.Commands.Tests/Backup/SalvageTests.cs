@@ -52,8 +52,8 @@ public sealed class SalvageTests : IAsyncDisposable
         var restored = _options with { DataPath = _node.Folder.At("restored") };
         EtcdImport.Run(restored, Saved);
         await _node.StartAsync(restored, waits: false);
-        Assert.Equal(ValueOf(19), (await _node.Client.GetAsync("key 19", cancel: Cancel))?.Text);
-        Assert.Null(await _node.Client.GetAsync("key 21", cancel: Cancel));
+        Assert.Equal(ValueOf(19), (await _node.Client.GetAsync("key 19", cancellationToken: Cancel))?.Text);
+        Assert.Null(await _node.Client.GetAsync("key 21", cancellationToken: Cancel));
     }
 
     [Fact]
@@ -140,7 +140,7 @@ public sealed class SalvageTests : IAsyncDisposable
         await _node.StartAsync(_options with { SnapshotEntries = 1 }, waits: false);
         await Wait.UntilAsync("a long manifest", 4 * Wait.Usual, async () =>
         {
-            await _node.Client.PutAsync(new string('z', 1_000), "", cancel: Cancel);
+            await _node.Client.PutAsync(new string('z', 1_000), "", cancellationToken: Cancel);
             return new FileInfo(Manifest).Length > BlockBytes;
         });
         await _node.StopAsync();
@@ -189,9 +189,9 @@ public sealed class SalvageTests : IAsyncDisposable
     public async Task A_running_node_and_a_file_that_would_change_something_are_refused()
     {
         await _node.StartAsync(_options, waits: false);
-        await _node.Client.PutAsync("key", "value", cancel: Cancel);
+        await _node.Client.PutAsync("key", "value", cancellationToken: Cancel);
         Refuse("in use by another process");
-        await _node.Client.PutAsync("key", "the node goes on", cancel: Cancel);
+        await _node.Client.PutAsync("key", "the node goes on", cancellationToken: Cancel);
         await _node.StopAsync();
 
         var link = Directory.CreateSymbolicLink(_node.Folder.At("link"), Data).FullName;
@@ -222,13 +222,13 @@ public sealed class SalvageTests : IAsyncDisposable
     {
         UseEngine("rocksdb");
         await _node.StartAsync(_options, waits: false);
-        await _node.Client.PutAsync("key 1", "", cancel: Cancel);
+        await _node.Client.PutAsync("key 1", "", cancellationToken: Cancel);
         await _node.StopAsync();
         var first = Segment;
         await _node.StartAsync(_options with { SnapshotEntries = 25, TrailingEntries = 1 }, waits: false);
         for (var write = 2; write <= Writes; write++)
         {
-            await _node.Client.PutAsync($"key {write}", new byte[120_000], cancel: Cancel);
+            await _node.Client.PutAsync($"key {write}", new byte[120_000], cancellationToken: Cancel);
         }
 
         await Wait.UntilAsync("the deletion of the first segment", Wait.Usual, () => !File.Exists(first));
@@ -250,7 +250,7 @@ public sealed class SalvageTests : IAsyncDisposable
         await _node.StartAsync(_options, waits: false);
         for (var write = 1; write <= Writes; write++)
         {
-            await _node.Client.PutAsync($"key {write}", ValueOf(write), cancel: Cancel);
+            await _node.Client.PutAsync($"key {write}", ValueOf(write), cancellationToken: Cancel);
             await Wait.UntilAsync("the snapshot", Wait.Usual, () =>
                 !hasSnapshot || write != 20 || Directory.GetFiles($"{Data}/snap", "*.snap").Length > 0);
         }

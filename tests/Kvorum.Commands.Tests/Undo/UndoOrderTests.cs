@@ -74,15 +74,15 @@ public sealed class UndoOrderTests : IAsyncLifetime
         foreach (var number in Numbers[..6])
         {
             await queue.EnqueueAsync(number, Cancel);
-            await Client.PutAsync($"p/etcd/189359460500000000{9 - number}", $"{number}", cancel: Cancel);
-            before = await Client.PutAsync($"p/plain/{9 - number}", $"{number}", cancel: Cancel);
+            await Client.PutAsync($"p/etcd/189359460500000000{9 - number}", $"{number}", cancellationToken: Cancel);
+            before = await Client.PutAsync($"p/plain/{9 - number}", $"{number}", cancellationToken: Cancel);
         }
 
         await queue.DequeueAsync(Cancel);
-        await Client.DeleteAsync("p/etcd/1893594605000000009", cancel: Cancel);
-        await Client.PutAsync("p/etcd/1893594605000000006", "overwritten", cancel: Cancel);
-        await Client.DeleteAsync("p/plain/9", cancel: Cancel);
-        await Client.DeleteAsync("p/plain/8", cancel: Cancel);
+        await Client.DeleteAsync("p/etcd/1893594605000000009", cancellationToken: Cancel);
+        await Client.PutAsync("p/etcd/1893594605000000006", "overwritten", cancellationToken: Cancel);
+        await Client.DeleteAsync("p/plain/9", cancellationToken: Cancel);
+        await Client.DeleteAsync("p/plain/8", cancellationToken: Cancel);
 
         await UndoAsync(before);
 
@@ -152,9 +152,9 @@ public sealed class UndoOrderTests : IAsyncLifetime
     [Fact]
     public async Task Ids_that_look_like_queue_items_are_reverted_in_place()
     {
-        await Client.PutAsync("p/users/1234567890123456789", "old", cancel: Cancel);
-        var before = await Client.PutAsync("p/users/1234567890123456790", "other", cancel: Cancel);
-        await Client.PutAsync("p/users/1234567890123456789", "new", cancel: Cancel);
+        await Client.PutAsync("p/users/1234567890123456789", "old", cancellationToken: Cancel);
+        var before = await Client.PutAsync("p/users/1234567890123456790", "other", cancellationToken: Cancel);
+        await Client.PutAsync("p/users/1234567890123456789", "new", cancellationToken: Cancel);
 
         Assert.Equal(new UndoTally { Written = 1 }, await UndoAsync(before));
     }
@@ -257,16 +257,16 @@ public sealed class UndoOrderTests : IAsyncLifetime
         var before = 0L;
         foreach (var key in keys)
         {
-            before = await Client.PutAsync(key, "old", cancel: Cancel);
+            before = await Client.PutAsync(key, "old", cancellationToken: Cancel);
         }
 
-        await Client.CommitAsync(new Transaction().Then([.. firsts.Select(key => Step.Delete(key))]), cancel: Cancel);
-        await Client.PutAsync(folder + name, "new", cancel: Cancel);
+        await Client.CommitAsync(new Transaction().Then([.. firsts.Select(key => Step.Delete(key))]), Cancel);
+        await Client.PutAsync(folder + name, "new", cancellationToken: Cancel);
         await UndoAsync(before);
 
         Assert.Equal(
             keys.Order(StringComparer.Ordinal).Select(key => $"{key}=old"),
-            (await Client.ListAsync(Range, cancel: Cancel)).Items.Select(item => $"{item.Key}={item.Text}"));
+            (await Client.ListAsync(Range, cancellationToken: Cancel)).Items.Select(item => $"{item.Key}={item.Text}"));
     }
 
     [Theory]
@@ -274,9 +274,9 @@ public sealed class UndoOrderTests : IAsyncLifetime
     [InlineData("elsewhere", false)]
     public async Task A_time_is_doubtful_only_if_the_prefix_was_written_around_it(string key, bool isDoubtful)
     {
-        var before = await Client.PutAsync("p/a", "1", cancel: Cancel);
-        var around = await Client.PutAsync(key, "2", cancel: Cancel);
-        await Client.PutAsync("p/a", "3", cancel: Cancel);
+        var before = await Client.PutAsync("p/a", "1", cancellationToken: Cancel);
+        var around = await Client.PutAsync(key, "2", cancellationToken: Cancel);
+        await Client.PutAsync("p/a", "3", cancellationToken: Cancel);
         var (past, _) = await PastKeys.InHistoryAsync(Client, Range, new PointInTime(before), Cancel);
 
         var doubtful = Assert.IsType<PastKeys>(past) with { RevisionMax = around };
@@ -303,13 +303,13 @@ public sealed class UndoOrderTests : IAsyncLifetime
     public async Task An_undo_completes_if_its_result_fits_the_quota()
     {
         var large = new byte[300_000]; // Each gets a transaction of its own.
-        await Client.PutAsync("p/a", large, cancel: Cancel);
-        await Client.PutAsync("p/b", large, cancel: Cancel);
-        var before = await Client.PutAsync("p/y", "", cancel: Cancel);
-        await Client.DeleteAsync("p/a", cancel: Cancel);
-        await Client.PutAsync("p/b", "", cancel: Cancel);
-        await Client.PutAsync("p/y", large, cancel: Cancel);
-        await Client.PutAsync("p/z", large, cancel: Cancel);
+        await Client.PutAsync("p/a", large, cancellationToken: Cancel);
+        await Client.PutAsync("p/b", large, cancellationToken: Cancel);
+        var before = await Client.PutAsync("p/y", "", cancellationToken: Cancel);
+        await Client.DeleteAsync("p/a", cancellationToken: Cancel);
+        await Client.PutAsync("p/b", "", cancellationToken: Cancel);
+        await Client.PutAsync("p/y", large, cancellationToken: Cancel);
+        await Client.PutAsync("p/z", large, cancellationToken: Cancel);
         await SetQuotaAsync(new Kv.PrefixQuota("p/"u8.ToArray()) { BytesMax = 600_009, KeysMax = 3 });
 
         Assert.Equal(new UndoTally { Written = 4 }, await UndoAsync(before));
@@ -358,7 +358,7 @@ public sealed class UndoOrderTests : IAsyncLifetime
     }
 
     private async Task<string> ValuesAsync(string prefix, Func<KeyValue, long> order) => string.Concat(
-        (await Client.ListAsync(KeyRange.Prefix(prefix), cancel: Cancel)).Items.OrderBy(order).Select(one => one.Text));
+        (await Client.ListAsync(KeyRange.Prefix(prefix), Cancel)).Items.OrderBy(order).Select(one => one.Text));
 
     private async Task<UndoPlan> PlanAsync(long revision, string? path, bool keepsOrder = true)
     {

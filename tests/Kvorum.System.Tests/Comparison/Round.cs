@@ -145,8 +145,8 @@ internal sealed class Round(
 
     private async Task WriteBusyKeyAsync(SharedData shared, string value)
     {
-        var revision = await trio.Healthy.PutAsync(shared.BusyKey, value, cancel: _end.Token);
-        await (scene.IsCompacted ? trio.Healthy.CompactAsync(revision, cancel: _end.Token) : Task.CompletedTask);
+        var revision = await trio.Healthy.PutAsync(shared.BusyKey, value, cancellationToken: _end.Token);
+        await (scene.IsCompacted ? trio.Healthy.CompactAsync(revision, _end.Token) : Task.CompletedTask);
     }
 
     private async Task KeepWritingAsync(SharedData shared)
@@ -159,7 +159,7 @@ internal sealed class Round(
                 var isLast = Volatile.Read(ref _pausesEnded) is { IsCompleted: true };
                 if (isLast && _lastWrittenAt == long.MaxValue)
                 {
-                    await trio.Healthy.PutAsync(shared.IdleKey, shared.LastValue, cancel: _end.Token);
+                    await trio.Healthy.PutAsync(shared.IdleKey, shared.LastValue, cancellationToken: _end.Token);
                     Volatile.Write(ref _lastWrittenAt, Stopwatch.GetTimestamp());
                 }
 

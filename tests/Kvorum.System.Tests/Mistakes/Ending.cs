@@ -78,7 +78,7 @@ internal static class Ending
             using var limit = new CancellationTokenSource(WriteLimit);
             try
             {
-                await client.PutAsync(WitnessPrefix + member.ClientUrl, "taken", cancel: limit.Token);
+                await client.PutAsync(WitnessPrefix + member.ClientUrl, "taken", cancellationToken: limit.Token);
                 return member;
             }
             catch (Exception e) when (e is KvorumClientException or OperationCanceledException)

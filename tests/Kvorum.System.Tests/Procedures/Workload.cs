@@ -177,7 +177,7 @@ internal sealed class Workload(KvorumClient client, int valueBytesMax) : IAsyncD
 
     private async Task RenewAsync()
     {
-        var left = await client.RenewLeaseAsync(_lease.Id, cancel: _stop.Token);
+        var left = await client.RenewLeaseAsync(_lease.Id, cancellationToken: _stop.Token);
         Assert.True(left is not null || _isReplaced, "The lease has ended.");
         _renewals++;
     }

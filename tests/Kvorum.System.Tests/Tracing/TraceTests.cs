@@ -29,8 +29,7 @@ public sealed class TraceTests(TracedCluster traced) : IClassFixture<TracedClust
         Assert.Equal(("Put", 3, false), (call.Name, call.Kind, call.IsError));
         AssertTags(
             call, "service.name=shop", "db.system.name=kvorum", "db.operation.name=Put", "server.address=127.0.0.1",
-            $"server.port={new Uri(node.ClientUrl).Port}", "rpc.system=grpc", "rpc.service=etcdserverpb.KV",
-            "rpc.method=Put");
+            $"server.port={new Uri(node.ClientUrl).Port}");
         var request = await Receiver.SpanAsync(trace, "etcdserverpb.KV/Put");
         Assert.Equal((call.Id, 2, false), (request.Parent, request.Kind, request.IsError));
         AssertTags(

@@ -19,7 +19,7 @@ internal sealed class PrefixTransactions(Application application) : OrdinaryWork
         Enumerable.Range(0, Keys).Chunk(PutsPerTransaction), Concurrently(Workers), async (numbers, failed) =>
         {
             ReadOnlySpan<Step> puts = [.. numbers.Select(number => Step.Put(KeyOf(number), "open"))];
-            await _client.CommitAsync(new Transaction().Then(puts), cancel: failed);
+            await _client.CommitAsync(new Transaction().Then(puts), cancellationToken: failed);
         });
 
     protected override async Task<int> StepAsync(int worker)
