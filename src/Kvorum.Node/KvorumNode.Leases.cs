@@ -65,6 +65,9 @@ public sealed partial class KvorumNode
         return await AskApplierAsync(machine => machine.LeaseIdsOf(user, limit), cancel).ConfigureAwait(false);
     }
 
+    Task<string?[]> INode.LeaseOwnersAsync(long[] ids, CancellationToken cancel) =>
+        AskApplierAsync(machine => Array.ConvertAll(ids, id => machine.FindLease(id, withKeys: false)?.Owner), cancel);
+
     public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel)
     {
         cancel.ThrowIfCancellationRequested();

@@ -9,20 +9,13 @@ public sealed partial class KvorumNode
 
     internal MemoryArbiter MemoryArbiter { get; }
 
-    /// <summary>Does nothing, since no limit depends on which users are active. It exists for compatibility.</summary>
-    [System.ComponentModel.EditorBrowsable(System.ComponentModel.EditorBrowsableState.Never)]
-#pragma warning disable CA1822, IDE0060 // A released public method must keep its signature.
-    public void NoteActiveUser(string user)
-#pragma warning restore CA1822, IDE0060
-    {
-    }
+    void INode.ReportWaitsTo(Action<LoadResource, string> onWait) => Admission.OnWait = onWait;
+
+    void INode.ClaimMemory(long bytes) => MemoryArbiter.ClaimedBytes = bytes;
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
         ProposeAsync(command, timeline: null, timeout, cancel);
 
-    /// <summary>
-    /// Like <see cref="IKvorum.ProposeAsync"/>, but also records when the command reaches each stage.
-    /// </summary>
     public Task<CommandResult> ProposeAsync(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {

@@ -32,9 +32,7 @@ public sealed partial class KvorumNode
     /// <returns>Null if finalization has begun; otherwise a text that tells the operator what to do first.</returns>
     internal string? BeginFinalizing()
     {
-        var obstacles = _transport.CarriesVersions
-            ? VersionChecks.Obstacles(Status, _options.SupportedVersion)
-            : "The transport must deliver PeerHello.Versions and set ITransport.CarriesVersions.";
+        var obstacles = VersionChecks.Obstacles(Status, _options.SupportedVersion);
         if (obstacles is null)
         {
             _fence.Raise(_options.SupportedVersion);

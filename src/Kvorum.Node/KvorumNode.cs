@@ -13,7 +13,7 @@ namespace Kvorum.Node;
 /// repair, <see cref="PeerLogRepair"/> runs instead of the replica. Callers of this class are resumed in batches, so
 /// their continuations must not block. The <see cref="IKvorum"/> of an embedded node has no such rule.
 /// </remarks>
-public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
+public sealed partial class KvorumNode : INode, IAsyncDisposable
 {
     private const string StopRequested = "it was asked to stop";
     private const string NodeFailed = "the node failed";
@@ -85,6 +85,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     /// <summary>Null during a log repair.</summary>
     internal StateFiles? Files => _running?.Files;
+
+    StateFiles? INode.Files => Files;
 
     public Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
@@ -167,14 +169,9 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     public async ValueTask DisposeAsync() => await StopAsync(TimeSpan.Zero).ConfigureAwait(false);
 
-    /// <summary>
-    /// Completes as soon as a published status meets the condition, even if the next status no longer does.
-    /// </summary>
-    /// <param name="condition">Runs on the replica's thread: it must be quick and must not throw.</param>
     public Task WaitForAsync(Func<NodeStatus, bool> condition) => _status.WaitForAsync(condition);
 
-    /// <inheritdoc cref="PeerFitnessTable.DeclinesLeadership"/>
-    internal void DeclineLeadership(bool declines) => _fitness.DeclinesLeadership = declines;
+    void INode.DeclineLeadership(bool declines) => _fitness.DeclinesLeadership = declines;
 
     internal PeerHello HelloTo(ulong peer) => _ledger.HelloTo(peer) with { Versions = Versions };
 

@@ -220,7 +220,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
         }
 
         var known = Nodes.Select(node => node.IsRunning
-            ? $"{node} is {node.Kvorum.Status.Role} in term {node.Kvorum.Status.Term}"
+            ? $"{node} is {node.Status.Role} in term {node.Status.Term}"
             : $"{node} is not running");
         throw new TimeoutException($"No leader within {LeaderWaitMax.TotalSeconds} s: {string.Join(", ", known)}.");
     }
@@ -243,13 +243,13 @@ public sealed class KvorumTestCluster : IAsyncDisposable
 
     private bool LeadsMajority(KvorumTestNode node)
     {
-        if (!node.IsRunning || node.Kvorum.Status is not { Role: NodeRole.Leader } leader)
+        if (!node.IsRunning || node.Status is not { Role: NodeRole.Leader } leader)
         {
             return false;
         }
 
         var followers = Nodes.Where(other => other != node && other.IsRunning && _network.AreConnected(node, other))
-            .Select(other => other.Kvorum.Status)
+            .Select(other => other.Status)
             .Count(status => status.Leader == leader.Node && status.Term == leader.Term);
         return (followers + 1) * 2 > Nodes.Count;
     }

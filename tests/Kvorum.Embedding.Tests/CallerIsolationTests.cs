@@ -27,7 +27,6 @@ public sealed class CallerIsolationTests
             () => kv.GetTextAsync("key", Cancel),
             () => kv.PutTextAsync("key", "value", Cancel),
             () => kv.FindLeaseAsync(1, withKeys: false, Until.Patience, Cancel),
-            () => kv.AlarmsAsync(Until.Patience, Cancel),
         ];
 
         foreach (var call in calls.SelectMany(one => Enumerable.Repeat(one, 20)))
@@ -57,11 +56,9 @@ public sealed class CallerIsolationTests
             kv.ProposeAsync(new Put(key, key), time, token),
             kv.ReadAsync(new RangeQuery(key, default), Consistency.Linearizable, time, token),
             kv.ReadAsync(new Txn([], [], []), Consistency.Linearizable, time, token),
-            kv.FindLeaseAsync(1, withKeys: true, time, token), kv.LeasesAsync(time, token),
-            kv.LeasesOfAsync("app", 1, time, token), kv.AlarmsAsync(time, token),
-            kv.TransferLeadershipAsync(to: null, time, token), kv.FinalizeUpgradeAsync(time, token),
+            kv.FindLeaseAsync(1, withKeys: true, time, token), kv.FinalizeUpgradeAsync(time, token),
         ];
-        var batched = server?.AlarmsAsync(time, token);
+        var batched = server?.FindLeaseAsync(1, withKeys: true, time, token);
         await end.CancelAsync();
 
         Assert.All(calls, call => Assert.True(

@@ -101,7 +101,7 @@ public sealed class DataDirectoryTests
         "the expected health",
         async () => isExpected(await app.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()));
 
-    private static IKvorum KvorumOf(WebApplication app) => app.Services.GetRequiredService<IKvorum>();
+    private static GatedKvorum KvorumOf(WebApplication app) => (GatedKvorum)app.Services.GetRequiredService<IKvorum>();
 
     private static async Task<WebApplication> StartAsync(string root, string? dataPath, string? backups = null)
     {

@@ -101,8 +101,8 @@ public sealed class EmbeddedNodeTests
 
         await first.PutTextAsync("colour", "red", Until.Cancel);
         Assert.Equal("red", await second.GetTextAsync("colour", cancel: Until.Cancel));
-        Assert.Equal("p1", first.Status.Name);
-        Assert.Equal("p2", second.Status.Name);
+        Assert.Equal("p1", ((GatedKvorum)first).Status.Name);
+        Assert.Equal("p2", ((GatedKvorum)second).Status.Name);
         Assert.Contains("\"id\":\"p2\"", (await programs.GetAsync(1, "/second/")).Body, StringComparison.Ordinal);
         Assert.Null(app.Services.GetService<IKvorum>());
     }

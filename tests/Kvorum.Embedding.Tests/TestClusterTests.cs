@@ -68,10 +68,10 @@ public sealed class TestClusterTests
         var leader = await cluster.WaitForLeaderAsync(Until.Cancel);
 
         await Until.TrueAsync(
-            "all are connected", () => leader.Kvorum.Status.Members.All(member => member.IsConnected));
+            "all are connected", () => leader.Status.Members.All(member => member.IsConnected));
         cluster.Disturb(new LinkFaults { LossRate = 1 });
-        await Until.TrueAsync("nobody leads", () => cluster.Nodes.All(node => node.Kvorum.Status.Leader is null));
-        Assert.All(leader.Kvorum.Status.Members, member => Assert.True(member.IsConnected));
+        await Until.TrueAsync("nobody leads", () => cluster.Nodes.All(node => node.Status.Leader is null));
+        Assert.All(leader.Status.Members, member => Assert.True(member.IsConnected));
 
         cluster.Heal();
         await cluster.WaitForLeaderAsync(Until.Cancel);
@@ -81,14 +81,14 @@ public sealed class TestClusterTests
     public async Task A_stable_cluster_keeps_its_leader_through_a_silence_of_several_election_timeouts()
     {
         await using var cluster = await KvorumTestCluster.StartStableAsync(cancel: Until.Cancel);
-        await cluster.Nodes.Select(node => node.Kvorum).SettledAsync();
-        var leader = (await cluster.WaitForLeaderAsync(Until.Cancel)).Kvorum;
+        await cluster.Nodes.Select(node => (GatedKvorum)node.Kvorum).SettledAsync();
+        var leader = await cluster.WaitForLeaderAsync(Until.Cancel);
 
         cluster.Disturb(new LinkFaults { LossRate = 1 });
-        await Assert.ThrowsAnyAsync<KvorumException>(() => leader.ReadAsync(
+        await Assert.ThrowsAnyAsync<KvorumException>(() => leader.Kvorum.ReadAsync(
             new Kv.RangeQuery("key"u8.ToArray(), default), Consistency.Linearizable, 1.5 * Short, Until.Cancel));
 
-        Assert.All(cluster.Nodes, node => Assert.Equal(leader.Status.Node, node.Kvorum.Status.Leader));
+        Assert.All(cluster.Nodes, node => Assert.Equal(leader.Status.Node, node.Status.Leader));
     }
 
     [Fact]

@@ -59,7 +59,7 @@ public sealed class TokenTests
             () => kv.FindJsonAsync<int>("k", cancellationToken: token),
             () => kv.PutJsonAsync("k", 1, token),
             () => kv.PutTextAsync("k", "v", cancellationToken: token),
-            () => kv.LeasesAsync(Until.Patience, cancellationToken: token),
+            () => kv.FinalizeUpgradeAsync(Until.Patience, cancellationToken: token),
             () => programs.App(1).Services.WaitForKvorumAsync(token),
         ];
 

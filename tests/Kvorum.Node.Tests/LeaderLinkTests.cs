@@ -67,20 +67,4 @@ public sealed class LeaderLinkTests
 
         Assert.Empty(cluster.Network.Resets);
     }
-
-    [Fact]
-    public async Task A_follower_forwards_over_a_transport_that_reports_no_connections()
-    {
-        await using var cluster = new TestCluster(3);
-        cluster.Network.ReportsConnections = false;
-        for (var node = 1UL; node <= 3; node++)
-        {
-            cluster.Start(node);
-        }
-
-        var follower = await cluster.FollowerAsync();
-        await TestCluster.PutAsync(follower, "key", "value");
-
-        Assert.Equal("value", await TestCluster.GetAsync(follower, "key"));
-    }
 }

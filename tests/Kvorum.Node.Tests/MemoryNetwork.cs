@@ -19,10 +19,6 @@ internal sealed class MemoryNetwork
     /// <summary>Connections that a node gave up, from and to.</summary>
     public ConcurrentQueue<(ulong From, ulong To)> Resets { get; } = new();
 
-    public bool CarriesVersions { get; set; } = true;
-
-    public bool ReportsConnections { get; set; } = true;
-
     /// <summary>Every hello was sent before its speaker was fenced, as happens when two handshakes overlap.</summary>
     public bool DelaysHellos { get; set; }
 
@@ -144,7 +140,7 @@ internal sealed class MemoryNetwork
             isBoth = _up.Contains((peer, one.Node));
         }
 
-        if (isBoth && ReportsConnections)
+        if (isBoth)
         {
             other.Connected(one.Node); // A real listener, too, is told before it reads the first frame.
             gate.Connected(peer);
@@ -153,8 +149,8 @@ internal sealed class MemoryNetwork
         return true;
     }
 
-    private PeerHello Carry(PeerHello hello) => !CarriesVersions ? hello with { Versions = default }
-        : DelaysHellos ? hello with { Versions = hello.Versions with { Required = Kv.ClusterVersion.Initial } }
+    private PeerHello Carry(PeerHello hello) => DelaysHellos
+        ? hello with { Versions = hello.Versions with { Required = Kv.ClusterVersion.Initial } }
         : hello;
 
     /// <summary>Closes the links between two nodes, and tells both.</summary>
@@ -207,10 +203,6 @@ internal sealed class MemoryNetwork
         public ulong[] Peers => _peers;
 
         public PeerGate? Gate { get; private set; }
-
-        public bool CarriesVersions => network.CarriesVersions;
-
-        public bool ReportsConnections => network.ReportsConnections;
 
         public void Send(ulong peer, ReadOnlySpan<byte> frame)
         {

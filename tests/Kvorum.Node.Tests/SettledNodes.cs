@@ -5,7 +5,7 @@ namespace Kvorum.TestSupport;
 /// <summary><see cref="Settled"/> for nodes in this process. Other test projects link this file.</summary>
 internal static class SettledNodes
 {
-    public static Task SettledAsync(this IEnumerable<IKvorum> nodes) =>
+    public static Task SettledAsync(this IEnumerable<IServerKvorum> nodes) =>
         Settled.WaitAsync(() => Task.FromResult<NodeProgress?[]>([.. nodes.Select(node => ProgressOf(node.Status))]));
 
     /// <summary>The entry that ends a joint membership is in the leader's log, so the wait covers its commit.</summary>

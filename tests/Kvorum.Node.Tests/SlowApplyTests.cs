@@ -30,8 +30,6 @@ public sealed class SlowApplyTests : ITransport, IDisposable
         Run(new LeaseGrant(1, Ttl));
     }
 
-    bool ITransport.CarriesVersions => true;
-
     [Fact]
     public void Writes_that_are_applied_in_time_do_not_delay_the_end_of_an_abandoned_lease()
     {

@@ -116,20 +116,6 @@ public sealed class UpgradeTests
         Assert.All(cluster.Nodes, node => Assert.True(node.Status.IsRollbackPossible));
     }
 
-    [Fact]
-    public async Task A_cluster_whose_transport_drops_versions_stays_at_version_1_and_can_grow()
-    {
-        await using var cluster = new TestCluster(1) { Network = { CarriesVersions = false } };
-        cluster.Start(1);
-        await TestCluster.PutAsync(await cluster.LeaderAsync(), "k", "v");
-        Assert.EndsWith("ITransport.CarriesVersions.", await RefusalAsync(cluster[1]));
-
-        await AddAsync(cluster, 2);
-        cluster.Join(2);
-        await cluster.VotesAsync(2);
-        Assert.All(cluster.Nodes, node => Assert.Equal(ClusterVersion.Initial, node.Status.RequiredVersion));
-    }
-
     [Theory]
     [InlineData(1)]
     [InlineData(3)]

@@ -55,7 +55,8 @@ public sealed class FolderTests
             .. SourceFile.All
                 .Where(file =>
                     Regex.IsMatch(file.Path, "^src/Kvorum.Server/(Etcd|Grpc|Rest|Status|Dashboard|Metrics)/"))
-                .SelectMany(file => file.FindInCode(new Regex(@"\b(IKvorum|KvorumNode|RunningNode|ForServer)\b"))),
+                .SelectMany(file => file.FindInCode(
+                    new Regex(@"\b(IKvorum|IServerKvorum|INode|KvorumNode|LocalNode|RunningNode|ForServer)\b"))),
         ],
         "Call the node through ClientRequest:");
 

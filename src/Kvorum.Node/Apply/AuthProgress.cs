@@ -38,10 +38,10 @@ internal sealed class AuthProgress(KvMachine machine)
     /// </summary>
     public bool IsKnown => _isKnown;
 
-    /// <inheritdoc cref="IKvorum.IsBlank"/>
+    /// <inheritdoc cref="INode.IsBlank"/>
     public bool IsBlank => _isBlank;
 
-    /// <inheritdoc cref="IKvorum.LoggedAuth"/>
+    /// <inheritdoc cref="INode.LoggedAuth"/>
     public AuthState? Logged
     {
         get

@@ -3,23 +3,11 @@ namespace Kvorum.Node;
 /// <summary>Carries opaque frames of bytes between nodes.</summary>
 /// <remarks>
 /// Frames to one peer arrive in the order sent, but may be lost when a connection breaks. Node ids are plain numbers,
-/// so that a transport does not depend on Raft's types.
+/// so that a transport does not depend on Raft's types. A transport delivers the whole <see cref="PeerHello"/>, and
+/// calls <see cref="PeerGate.Connected"/> for every connection.
 /// </remarks>
 public interface ITransport
 {
-    /// <summary>
-    /// Whether the transport delivers <see cref="PeerHello.Versions"/> to the peer. If it does not, every peer appears
-    /// to run an old build, so the cluster stays at cluster version 1.
-    /// </summary>
-    bool CarriesVersions => false;
-
-    /// <summary>
-    /// Whether the transport calls <see cref="PeerGate.Connected"/> for every connection. If so, a follower holds back
-    /// writes, membership changes and leadership transfers until it is connected to the leader. Otherwise it sends them
-    /// at once, and they are lost if there is no connection.
-    /// </summary>
-    bool ReportsConnections => false;
-
     /// <summary>
     /// Copies one frame into the send queue and returns immediately. The frame is silently dropped if there is no
     /// connection or the queue is full, since the protocol tolerates loss. Thread-safe.

@@ -390,8 +390,7 @@ internal sealed class Replica
     /// lost, because forwarded requests are never resent.
     /// </summary>
     private bool CanReachLeader() => _raft.Leader is { } leader
-        && (leader == _raft.Node || !_peers.Transport.ReportsConnections
-            || _diagnostics.Status.IsConnected(leader.Value));
+        && (leader == _raft.Node || _diagnostics.Status.IsConnected(leader.Value));
 
     /// <summary>
     /// Passes the queued writes to Raft in batches. Raft appends them on a leader, and forwards them on a follower.

@@ -39,7 +39,7 @@ internal sealed class VersionFence
         _logger = logger;
         _directory = recovery.Directory;
         _machine = recovery.Machine;
-        _bootstrapVersion = transport.CarriesVersions ? options.SupportedVersion : ClusterVersion.Initial;
+        _bootstrapVersion = options.SupportedVersion;
         if (recovery.IsBootstrapping && _directory.Identity.Peers.Count == 0)
         {
             _unmet = [.. recovery.Awaited];

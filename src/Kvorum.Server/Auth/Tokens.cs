@@ -10,7 +10,7 @@ namespace Kvorum.Server;
 /// Issues and verifies authentication tokens. For simple (non-JWT) tokens, a digest is stored in the replicated state,
 /// so these tokens work on every node and survive restarts.
 /// </summary>
-internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOptions options, TimeProvider time)
+internal sealed class Tokens(Func<INode> node, Func<ulong> clusterId, ServerOptions options, TimeProvider time)
 {
     private const int CachedLengthMax = 1_024;
 

@@ -6,7 +6,7 @@ namespace Kvorum.Server;
 /// <summary>Keeps the membership's entry for this node in line with the node's name and URLs.</summary>
 /// <param name="tls">The credentials for requests to peer ports.</param>
 internal sealed class AddressPublisher(
-    IKvorum node, ServerOptions options, LiveCredentials tls, ILogger logger, TimeProvider time)
+    IServerKvorum node, ServerOptions options, LiveCredentials tls, ILogger logger, TimeProvider time)
 {
     private static readonly TimeSpan RepublishDelayMax = TimeSpan.FromSeconds(30);
 
@@ -27,7 +27,7 @@ internal sealed class AddressPublisher(
     /// Checks this node's listed peer URL at every status change. Polling alone could miss that the correct URL was
     /// listed briefly, and would then mistake an operator's later 'member update' for an outdated URL.
     /// </summary>
-    public void Follow(KvorumNode running) => _ = running.WaitForAsync(ObservePeerUrl);
+    public void Follow(INode running) => _ = running.WaitForAsync(ObservePeerUrl);
 
     public bool IsAddressOutdated(NodeStatus status)
     {

@@ -5,7 +5,7 @@ namespace Kvorum.Server;
 
 /// <summary>Runs the periodic checks of this node's membership on one timer, until the node is removed.</summary>
 internal sealed class MembershipMonitor(
-    IKvorum node, ServerOptions options, Func<IReadOnlyList<string>> rejectingPeers, LiveCredentials tls,
+    IServerKvorum node, ServerOptions options, Func<IReadOnlyList<string>> rejectingPeers, LiveCredentials tls,
     ILogger logger, TimeProvider time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);

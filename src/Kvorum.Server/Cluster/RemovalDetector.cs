@@ -5,7 +5,7 @@ namespace Kvorum.Server;
 
 /// <summary>Detects that this node is no longer a member, from its log or from its peers' refusals.</summary>
 internal sealed class RemovalDetector(
-    IKvorum node, ServerOptions options, Func<IReadOnlyList<string>> rejectingPeers, ILogger logger,
+    IServerKvorum node, ServerOptions options, Func<IReadOnlyList<string>> rejectingPeers, ILogger logger,
     TimeProvider time)
 {
     /// <summary>

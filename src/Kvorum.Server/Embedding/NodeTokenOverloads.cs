@@ -137,26 +137,6 @@ public static class NodeTokenOverloads
         this IKvorum kvorum, string key, string value, long expectedRevision, in CancellationToken cancellationToken) =>
         kvorum.TryPutTextAsync(key, value, expectedRevision, cancel: cancellationToken);
 
-    /// <inheritdoc cref="IKvorum.AlarmsAsync"/>
-    public static Task<IReadOnlyList<Alarm>> AlarmsAsync(
-        this IKvorum kvorum, TimeSpan timeout, in CancellationToken cancellationToken) =>
-        kvorum.AlarmsAsync(timeout, cancel: cancellationToken);
-
-    /// <inheritdoc cref="IKvorum.AreLeasedKeysReadableAsync"/>
-    public static Task<bool> AreLeasedKeysReadableAsync(
-        this IKvorum kvorum, AuthUser user, in CancellationToken cancellationToken) =>
-        kvorum.AreLeasedKeysReadableAsync(user, cancel: cancellationToken);
-
-    /// <inheritdoc cref="IKvorum.CaptureAsync"/>
-    public static Task<NodeCapture> CaptureAsync(this IKvorum kvorum, in CancellationToken cancellationToken) =>
-        kvorum.CaptureAsync(cancel: cancellationToken);
-
-    /// <inheritdoc cref="IKvorum.ChangeMembersAsync"/>
-    public static Task<MemberChangePlan> ChangeMembersAsync(
-        this IKvorum kvorum, MemberChange change, bool isDryRun, TimeSpan timeout,
-        in CancellationToken cancellationToken) =>
-        kvorum.ChangeMembersAsync(change, isDryRun, timeout, cancel: cancellationToken);
-
     /// <inheritdoc cref="IKvorum.FinalizeUpgradeAsync"/>
     public static Task FinalizeUpgradeAsync(
         this IKvorum kvorum, TimeSpan timeout, in CancellationToken cancellationToken) =>
@@ -166,21 +146,6 @@ public static class NodeTokenOverloads
     public static Task<LeaseStatus?> FindLeaseAsync(
         this IKvorum kvorum, long id, bool withKeys, TimeSpan timeout, in CancellationToken cancellationToken) =>
         kvorum.FindLeaseAsync(id, withKeys, timeout, cancel: cancellationToken);
-
-    /// <inheritdoc cref="IKvorum.HashAsync"/>
-    public static Task<HashResult> HashAsync(
-        this IKvorum kvorum, HashQuery query, in CancellationToken cancellationToken) =>
-        kvorum.HashAsync(query, cancel: cancellationToken);
-
-    /// <inheritdoc cref="IKvorum.LeasesAsync"/>
-    public static Task<IReadOnlyList<long>> LeasesAsync(
-        this IKvorum kvorum, TimeSpan timeout, in CancellationToken cancellationToken) =>
-        kvorum.LeasesAsync(timeout, cancel: cancellationToken);
-
-    /// <inheritdoc cref="IKvorum.LeasesOfAsync"/>
-    public static Task<IReadOnlyList<long>> LeasesOfAsync(
-        this IKvorum kvorum, string user, int limit, TimeSpan timeout, in CancellationToken cancellationToken) =>
-        kvorum.LeasesOfAsync(user, limit, timeout, cancel: cancellationToken);
 
     /// <inheritdoc cref="IKvorum.ProposeAsync"/>
     public static Task<CommandResult> ProposeAsync(
@@ -198,9 +163,4 @@ public static class NodeTokenOverloads
         this IKvorum kvorum, Txn txn, Consistency consistency, TimeSpan timeout,
         in CancellationToken cancellationToken) =>
         kvorum.ReadAsync(txn, consistency, timeout, cancel: cancellationToken);
-
-    /// <inheritdoc cref="IKvorum.TransferLeadershipAsync"/>
-    public static Task TransferLeadershipAsync(
-        this IKvorum kvorum, ulong? to, TimeSpan timeout, in CancellationToken cancellationToken) =>
-        kvorum.TransferLeadershipAsync(to, timeout, cancel: cancellationToken);
 }

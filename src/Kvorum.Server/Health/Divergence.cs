@@ -54,7 +54,7 @@ internal sealed class Divergence(ServerContext context)
     {
         _index = index;
         context.Gate.SetDiverged(index is not null);
-        context.Gate.LocalNode?.DeclineLeadership(index is not null);
+        context.Gate.LocalNode.DeclineLeadership(index is not null);
     }
 
     private async Task TryHandOverAsync(CancellationToken stop)

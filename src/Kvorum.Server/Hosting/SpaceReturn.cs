@@ -65,11 +65,11 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
     public async Task RunAsync(CancellationToken stop)
     {
         // The replay may drop most of the loaded snapshot before the first sample.
-        _peakBytes = context.Gate.LocalNode?.Files?.RestartBytes.Snapshot ?? 0;
+        _peakBytes = context.Gate.LocalNode.Files?.RestartBytes.Snapshot ?? 0;
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1), context.Time);
         while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
         {
-            var files = context.Gate.LocalNode?.Files;
+            var files = context.Gate.LocalNode.Files;
             files?.ResumeCompaction();
             var status = context.Status;
             _peakBytes = Math.Max(_peakBytes, status.DataBytes);

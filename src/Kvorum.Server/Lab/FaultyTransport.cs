@@ -11,10 +11,6 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
 {
     private readonly ConcurrentDictionary<ulong, Peer> _peers = new();
 
-    public bool CarriesVersions => transport.CarriesVersions;
-
-    public bool ReportsConnections => transport.ReportsConnections;
-
     /// <summary>Applies the currently active faults to the link to each peer.</summary>
     public void ApplyFaults()
     {

@@ -188,7 +188,7 @@ internal sealed class ConnectionBudget
     /// <param name="node">
     /// Returns the node whose free memory determines the budget, or null if the budget has a fixed size.
     /// </param>
-    public async Task RunAsync(Func<KvorumNode?> node, CancellationToken stop)
+    public async Task RunAsync(Func<INode?> node, CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
         {
@@ -287,7 +287,7 @@ internal sealed class ConnectionBudget
         }
     }
 
-    private void Resize(KvorumNode node)
+    private void Resize(INode node)
     {
         var status = node.Status;
         var buffers = UnreservedBytes;
@@ -301,7 +301,7 @@ internal sealed class ConnectionBudget
         // (BytesMax) for large payloads, plus twice the other memory that clients hold, so that their use can keep
         // growing while history is being trimmed.
         var payloads = _budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses);
-        node.MemoryArbiter.ClaimedBytes = (2 * Math.Max(0, held - payloads)) + _budget.BytesMax + unaccounted;
+        node.ClaimMemory((2 * Math.Max(0, held - payloads)) + _budget.BytesMax + unaccounted);
     }
 
     /// <summary>

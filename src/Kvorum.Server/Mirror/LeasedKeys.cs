@@ -8,7 +8,7 @@ namespace Kvorum.Server.Mirror;
 /// While the node runs, only the cluster decides when a lease expires. Each key's TTL in Redis is a few seconds longer
 /// than its lease's, and is extended while the key exists. If the node dies, Redis expires the keys itself.
 /// </remarks>
-internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
+internal sealed class LeasedKeys(IServerKvorum kvorum, TimeProvider time)
 {
     private readonly SortedDictionary<byte[], long> _leases = new(ByteArrayOrder.Instance);
     private readonly Dictionary<long, Lease> _keys = [];

@@ -23,7 +23,7 @@ internal sealed partial class MirrorSession
 {
     private readonly MirrorTarget _target;
     private readonly MirrorKeys _keys;
-    private readonly IKvorum _kvorum;
+    private readonly IServerKvorum _kvorum;
     private readonly MirrorStatusPublisher _publisher;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
@@ -68,7 +68,7 @@ internal sealed partial class MirrorSession
     /// Tracks the mirrored keys that have a lease. It is carried over from earlier sessions.
     /// </param>
     public MirrorSession(
-        MirrorTarget target, IKvorum kvorum, MirrorStatusPublisher publisher, byte[] token, MirrorClaim claim,
+        MirrorTarget target, IServerKvorum kvorum, MirrorStatusPublisher publisher, byte[] token, MirrorClaim claim,
         LeasedKeys leased, TimeSpan compareInterval, ILogger logger, TimeProvider time, RedisConnection connection,
         MirrorExposure exposure)
     {

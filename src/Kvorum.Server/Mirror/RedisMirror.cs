@@ -13,7 +13,7 @@ namespace Kvorum.Server.Mirror;
 /// </summary>
 /// <param name="needsLogin">See <see cref="MirrorExposure"/>.</param>
 internal sealed class RedisMirror(
-    MirrorTarget target, IKvorum kvorum, TimeSpan compareInterval, Func<CancellationToken> nodeStreamsEnd,
+    MirrorTarget target, IServerKvorum kvorum, TimeSpan compareInterval, Func<CancellationToken> nodeStreamsEnd,
     Func<bool?> needsLogin, string dataPath, ILogger logger, TimeProvider time)
 {
     private readonly byte[] _token = RandomNumberGenerator.GetItems("0123456789abcdef"u8, 16);

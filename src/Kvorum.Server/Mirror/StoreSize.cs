@@ -8,7 +8,7 @@ namespace Kvorum.Server.Mirror;
 /// store is currently no larger than it was at the revision that Redis holds. Measuring the size scans every row, so
 /// the checks are rate-limited.
 /// </summary>
-internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
+internal sealed class StoreSize(IServerKvorum kvorum, TimeProvider time)
 {
     /// <summary>The pause after each scan, as a multiple of the scan's duration.</summary>
     private const int PauseFactor = 20;

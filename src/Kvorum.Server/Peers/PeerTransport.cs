@@ -109,10 +109,6 @@ internal sealed class PeerTransport : ITransport
         return names.Length * 2 > links.Count && !links.Any(link => link.IsUp) ? names : [];
     }
 
-    public bool CarriesVersions => true;
-
-    public bool ReportsConnections => true;
-
     public void Send(ulong peer, ReadOnlySpan<byte> frame)
     {
         ArgumentOutOfRangeException.ThrowIfZero(frame.Length);

@@ -69,7 +69,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
     protected HttpContext Http { get; }
 
-    private IKvorum Node => IgnoresWithdrawal ? _gate.InspectedNode : _gate.RunningNode;
+    private INode Node => IgnoresWithdrawal ? _gate.InspectedNode : _gate.RunningNode;
 
     public static ClientRequest Of(HttpContext http) => http.Features.GetRequiredFeature<ClientRequest>();
 
@@ -350,9 +350,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <summary>Returns the owner of each lease in this node's applied state; null where it is unknown.</summary>
     public async Task<string?[]> LeaseOwnersAsync(long[] ids)
     {
-        var owners = _gate.LocalNode is not { } node ? [] : await node
-            .AskApplierAsync(machine => Array.ConvertAll(ids, id => machine.FindLease(id, false)?.Owner), Cancel)
-            .ConfigureAwait(false);
+        var owners = await _gate.LocalNode.LeaseOwnersAsync(ids, Cancel).ConfigureAwait(false);
         await Caller.RecheckRuleAsync().ConfigureAwait(false);
         return owners;
     }

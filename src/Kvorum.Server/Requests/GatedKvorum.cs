@@ -10,7 +10,7 @@ namespace Kvorum.Server;
 /// <param name="isForApplication">
 /// Whether calls have tracing spans, and resume through <see cref="ApplicationCalls"/>. False for the server's work.
 /// </param>
-internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication = true) : IKvorum
+internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication = true) : IServerKvorum
 {
     public NodeStatus Status => gate().Status;
 
@@ -22,29 +22,11 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
     /// <summary>Handles values that would change in a JSON round trip; null except in an embedded node.</summary>
     public Lazy<Client.ChangedValuePolicy>? ChangedValues { get; init; }
 
-    private IKvorum Running => gate().RunningNode;
+    private INode Running => gate().RunningNode;
 
     private bool IsTraced => isForApplication && Spans.IsOn;
 
-    public AuthState Auth => gate().Auth;
-
     public bool IsAuthKnown => gate().IsAuthKnown;
-
-    public bool IsBlank => gate().IsBlank;
-
-    public bool IsOutdated => gate().IsOutdated;
-
-    public AuthState? LoggedAuth => gate().LoggedAuth;
-
-    public Migration? Migration => Running.Migration;
-
-    public QuotaState Quotas => gate().Quotas;
-
-    public IReadOnlyList<Holder> Holders => gate().Holders;
-
-    public Task<IReadOnlyList<long>> LeasesOfAsync(
-        string user, int limit, TimeSpan timeout, CancellationToken cancel) =>
-        ForCaller(Running.LeasesOfAsync(user, limit, timeout, cancel));
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
         ForCaller(IsTraced
@@ -52,9 +34,6 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
                 command.Kind.ToString(), Status, (self: this, command, timeout, cancel),
                 static call => call.self.SubmitAsync(call.command, call.timeout, call.cancel))
             : SubmitAsync(command, timeout, cancel));
-
-    public Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
-        ForCaller(Running.AreLeasedKeysReadableAsync(user, cancel));
 
     public Task<RangeResult> ReadAsync(
         RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel) => ForCaller(IsTraced
@@ -68,24 +47,14 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
             call.self.Running.ReadAsync(call.txn, call.consistency, call.timeout, call.cancel))
         : Running.ReadAsync(txn, consistency, timeout, cancel));
 
-    public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel) =>
-        ForCaller(gate().InspectedNode.HashAsync(query, cancel));
-
-    public Task<NodeCapture> CaptureAsync(CancellationToken cancel)
+    public async Task<NodeCapture> CaptureAsync(CancellationToken cancel)
     {
-        return ForCaller(CaptureCurrentAsync());
-
-        async Task<NodeCapture> CaptureCurrentAsync()
-        {
-            await gate().ConfirmCurrentAsync(RequestTimeout, cancel).ConfigureAwait(false);
-            return await Running.CaptureAsync(cancel).ConfigureAwait(false);
-        }
+        await gate().ConfirmCurrentAsync(RequestTimeout, cancel).ConfigureAwait(false);
+        return await Running.CaptureAsync(cancel).ConfigureAwait(false);
     }
 
     public Watcher Watch(WatchOptions options, Action<Watcher> onReady) =>
         Running.Watch(options, isForApplication ? ApplicationCalls.Isolate(onReady, gate().Logger) : onReady);
-
-    public KeyValue? ReadBefore(ReadOnlyMemory<byte> key, long revision) => Running.ReadBefore(key, revision);
 
     public IEngineView OpenView() => Running.OpenView();
 
@@ -94,18 +63,12 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
     public Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel) =>
         ForCaller(Running.FindLeaseAsync(id, withKeys, timeout, cancel));
 
-    public Task<IReadOnlyList<long>> LeasesAsync(TimeSpan timeout, CancellationToken cancel) =>
-        ForCaller(Running.LeasesAsync(timeout, cancel));
-
     public Task<IReadOnlyList<Alarm>> AlarmsAsync(TimeSpan timeout, CancellationToken cancel) =>
-        ForCaller(Running.AlarmsAsync(timeout, cancel));
+        Running.AlarmsAsync(timeout, cancel);
 
     public Task<MemberChangePlan> ChangeMembersAsync(
         MemberChange change, bool isDryRun, TimeSpan timeout, CancellationToken cancel) =>
-        ForCaller(Running.ChangeMembersAsync(change, isDryRun, timeout, cancel));
-
-    public Task TransferLeadershipAsync(ulong? to, TimeSpan timeout, CancellationToken cancel) =>
-        ForCaller(Running.TransferLeadershipAsync(to, timeout, cancel));
+        Running.ChangeMembersAsync(change, isDryRun, timeout, cancel);
 
     public Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
         ForCaller(Running.FinalizeUpgradeAsync(timeout, cancel));
@@ -121,7 +84,7 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
     private Task<CommandResult> SubmitAsync(Command command, TimeSpan timeout, CancellationToken cancel)
     {
         return command.Identity is not null ? WriteSpans.ProposeAsync(Running, command, timeout, cancel)
-            : Auth.IsEnabled ? AsTrustedAsync()
+            : gate().Auth.IsEnabled ? AsTrustedAsync()
             : RetryIfEnabledAsync(WriteSpans.ProposeAsync(Running, command, timeout, cancel));
 
         Task<CommandResult> AsTrustedAsync() =>

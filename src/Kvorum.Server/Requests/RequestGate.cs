@@ -16,9 +16,9 @@ internal sealed class RequestGate
     public static readonly RangeQuery AnyKey = new(new byte[] { 0 }, default) { CountOnly = true };
 
     private readonly bool _requiresAuth;
-    private volatile IKvorum _node;
+    private volatile INode _node;
     private volatile NodeMetrics _metrics;
-    private volatile Task? _warmedUp;
+    private volatile Task _warmedUp;
     private volatile string? _closedBecause;
     private volatile bool _isSuspended;
     private volatile bool _hasRival;
@@ -35,11 +35,11 @@ internal sealed class RequestGate
 
     /// <param name="logger">Logs slow requests, waits, refusals and logins with an empty password.</param>
     public RequestGate(
-        IKvorum node, NodeMetrics metrics, ServerOptions options, Recording recording, AuditLog? audit, ILogger logger,
+        INode node, NodeMetrics metrics, ServerOptions options, Recording recording, AuditLog? audit, ILogger logger,
         TimeProvider time)
     {
         _node = node;
-        _warmedUp = LocalNode?.WaitForAsync(status => status.IsWarm);
+        _warmedUp = node.WaitForAsync(status => status.IsWarm);
         _metrics = metrics;
         Audit = audit;
         Timeout = options.RequestTimeout;
@@ -53,7 +53,7 @@ internal sealed class RequestGate
         Logger = logger;
         Shortages = new Shortages(logger, time);
         Budget = new MemoryBudget(options.BudgetBytes, options.AnswerBytesMax, Timeout, Tenants, Shortages, time);
-        LocalNode?.Admission.OnWait = Shortages.CountWait;
+        node.ReportWaitsTo(Shortages.CountWait);
         Limits = RequestLimits.Of(options);
         TtlSecondsMin = Math.Max(1, (long)Math.Ceiling(1.5m * (decimal)options.ElectionTimeout.TotalSeconds));
         Passwords = new Passwords(options.Auth.BcryptCost, logger, time);
@@ -82,16 +82,16 @@ internal sealed class RequestGate
 
     public ILogger Logger { get; }
 
-    /// <inheritdoc cref="IKvorum.IsAuthKnown"/>
+    /// <inheritdoc cref="IServerKvorum.IsAuthKnown"/>
     public bool IsAuthKnown => _node.IsAuthKnown || _authBeforeRestart is not null;
 
-    /// <inheritdoc cref="IKvorum.IsBlank"/>
+    /// <inheritdoc cref="INode.IsBlank"/>
     public bool IsBlank => _node.IsBlank;
 
-    /// <inheritdoc cref="IKvorum.IsOutdated"/>
+    /// <inheritdoc cref="INode.IsOutdated"/>
     public bool IsOutdated => _node.IsOutdated;
 
-    /// <inheritdoc cref="IKvorum.LoggedAuth"/>
+    /// <inheritdoc cref="INode.LoggedAuth"/>
     public AuthState? LoggedAuth => IsAuthKnown ? Auth : _node.LoggedAuth;
 
     /// <summary>Whether the node is configured to refuse clients while authentication is off.</summary>
@@ -141,8 +141,8 @@ internal sealed class RequestGate
     /// <summary>Whether this node has applied no write to a key. An empty store begins at revision 1.</summary>
     public bool IsUnwritten => _node.Revision <= 1;
 
-    /// <summary>The node as a <c>KvorumNode</c>; null if it is a substitute, such as a test double.</summary>
-    public KvorumNode? LocalNode => _node as KvorumNode;
+    /// <summary>The node, even while the gate is closed or suspended.</summary>
+    public INode LocalNode => _node;
 
     public bool IsSuspended => _isSuspended;
 
@@ -200,11 +200,11 @@ internal sealed class RequestGate
     public bool IsOverdue =>
         !Status.IsWarm && Budget.Time.GetElapsedTime(Volatile.Read(ref _startedAt)) >= DetachedAfter;
 
-    /// <summary>Completes when the node is warm; null if the node is a substitute.</summary>
-    public Task? WarmedUp => _warmedUp;
+    /// <summary>Completes when the node is warm.</summary>
+    public Task WarmedUp => _warmedUp;
 
     /// <summary>The node, for operations on its data.</summary>
-    public IKvorum RunningNode
+    public INode RunningNode
     {
         get
         {
@@ -214,7 +214,7 @@ internal sealed class RequestGate
     }
 
     /// <summary>The node, for what a withdrawn node still serves: its status, hashes, and logins for those.</summary>
-    public IKvorum InspectedNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason)
+    public INode InspectedNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason)
         : _isSuspended ? throw new NoLeaderException()
         : _node;
 
@@ -238,7 +238,7 @@ internal sealed class RequestGate
 
     public void Open(KvorumNode restarted)
     {
-        restarted.Admission.OnWait = Shortages.CountWait;
+        ((INode)restarted).ReportWaitsTo(Shortages.CountWait);
         var metrics = restarted.Metrics;
         var auth = IsAuthKnown ? Auth : null;
         _metrics = metrics;
@@ -273,5 +273,5 @@ internal sealed class RequestGate
         }
     }
 
-    public IKvorum ForServer() => new GatedKvorum(() => this, isForApplication: false);
+    public IServerKvorum ForServer() => new GatedKvorum(() => this, isForApplication: false);
 }

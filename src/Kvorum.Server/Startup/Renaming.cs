@@ -63,8 +63,6 @@ internal static class Renaming
 
     private sealed class NoTransport : ITransport
     {
-        public bool CarriesVersions => true;
-
         public void Start(PeerGate gate)
         {
         }

@@ -19,14 +19,12 @@ internal sealed class WriteSpans(ProposalTimeline? shared)
     /// <summary>Proposes a command, with spans if it belongs to a request that this node is recording.</summary>
     /// <param name="timeline">Receives the write's timestamps, whether or not spans are created.</param>
     public static Task<CommandResult> ProposeAsync(
-        IKvorum node, Command command, TimeSpan timeout, CancellationToken cancel, ProposalTimeline? timeline = null) =>
-        node is not KvorumNode own ? node.ProposeAsync(command, timeout, cancel)
-        : Spans.IsOn && Activity.Current is { IsAllDataRequested: true } current && current.Source == Spans.Source
-            ? new WriteSpans(timeline).RunAsync(own, command, timeout, cancel)
-            : own.ProposeAsync(command, timeline, timeout, cancel);
+        INode node, Command command, TimeSpan timeout, CancellationToken cancel, ProposalTimeline? timeline = null) =>
+        Spans.IsOn && Activity.Current is { IsAllDataRequested: true } current && current.Source == Spans.Source
+            ? new WriteSpans(timeline).RunAsync(node, command, timeout, cancel)
+            : node.ProposeAsync(command, timeline, timeout, cancel);
 
-    private async Task<CommandResult> RunAsync(
-        KvorumNode node, Command command, TimeSpan timeout, CancellationToken cancel)
+    private async Task<CommandResult> RunAsync(INode node, Command command, TimeSpan timeout, CancellationToken cancel)
     {
         CommandResult result;
         try

@@ -27,10 +27,6 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
         ? address
         : process.Node.Contacts.FirstOrDefault(contact => contact.Node == (ulong)slot)?.PeerUrl ?? "";
 
-    public bool CarriesVersions => true;
-
-    public bool ReportsConnections => true;
-
     public void Send(ulong peer, ReadOnlySpan<byte> frame)
     {
         if (!process.IsAlive || IsStopped)

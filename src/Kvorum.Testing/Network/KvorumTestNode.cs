@@ -20,7 +20,7 @@ public sealed class KvorumTestNode
         DataPath = dataPath;
         ClientUrl = clientUrl;
         Proxy = proxy;
-        Kvorum = new GatedKvorum(() => _gate ?? throw new NodeNotStartedException(name));
+        Kvorum = new GatedKvorum(() => Gate);
         ClientOptions = InProcessListener.ClientOptions(cancel =>
             _server?.InProcess.ConnectAsync(cancel) ?? throw new IOException($"Node {name} is not running."));
     }
@@ -48,6 +48,8 @@ public sealed class KvorumTestNode
 
     public bool IsRunning => _server is not null;
 
+    internal NodeStatus Status => Gate.Status;
+
     internal int Index { get; }
 
     internal PeerProxy Proxy { get; }
@@ -60,6 +62,8 @@ public sealed class KvorumTestNode
         get => Volatile.Read(ref _isOnNetwork);
         set => Volatile.Write(ref _isOnNetwork, value);
     }
+
+    private RequestGate Gate => _gate ?? throw new NodeNotStartedException(Name);
 
     public override string ToString() => Name;
 

@@ -29,7 +29,7 @@ internal sealed class ProgramSet : IAsyncDisposable
 
     public Uri PeerUrl(int program) => new($"http://127.0.0.1:{_peerPorts[program - 1]}");
 
-    public IKvorum Kvorum(int program) => _running[program].Services.GetRequiredService<IKvorum>();
+    public GatedKvorum Kvorum(int program) => (GatedKvorum)_running[program].Services.GetRequiredService<IKvorum>();
 
     public KvorumClient Client(int program) => _running[program].Services.GetRequiredService<KvorumClient>();
 

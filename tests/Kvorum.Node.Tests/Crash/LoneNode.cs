@@ -95,8 +95,6 @@ internal sealed class LoneNode : ITransport
         Assert.True(stop.IsCompletedSuccessfully, $"{stop.Exception}");
     }
 
-    bool ITransport.CarriesVersions => true;
-
     void ITransport.Send(ulong peer, ReadOnlySpan<byte> frame)
     {
         Assert.True(MessageCodec.TryDecode(frame.ToArray(), out var message, out var error), error);

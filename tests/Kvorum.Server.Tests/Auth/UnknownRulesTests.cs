@@ -71,7 +71,7 @@ public sealed class UnknownRulesTests
 
         await cluster.StartNodeAsync(2);
         await cluster.Nodes.GetUntilAsync(1, "/readyz", 200);
-        await cluster.Nodes.Servers[^2].Context.Gate.WarmedUp!.WaitAsync(Wait.Usual, Cancel); // It is a real node.
+        await cluster.Nodes.Servers[^2].Context.Gate.WarmedUp.WaitAsync(Wait.Usual, Cancel);
         await cluster.Nodes.Servers[^1].StopAsync();
         Assert.Equal("200 200", string.Join(' ', await ReadAsync(Wait.Usual)));
 

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kvorum.Server.Tests.Health;
 
 /// <summary>A node that is whatever a test says it is.</summary>
-internal sealed class FakeKvorum : IKvorum
+internal sealed class FakeKvorum : NodeDouble, INode
 {
     public static readonly ServerOptions Options = new()
     {
@@ -59,13 +59,11 @@ internal sealed class FakeKvorum : IKvorum
 
     public Func<MemberChange, MemberChangePlan> OnChange { get; set; } = _ => throw new NotSupportedException();
 
-    public AuthState Auth { get; private set; } = AuthState.Empty;
-
-    /// <summary>Becomes <see cref="Auth"/> with the next read, as on a node that lags.</summary>
+    /// <summary>Becomes <see cref="NodeDouble.Auth"/> with the next read, as on a node that lags.</summary>
     public AuthState? UnappliedAuth { get; init; }
 
     public static ServerContext Context(
-        IKvorum kvorum, NodeMetrics? metrics = null, TimeProvider? time = null, ServerOptions? options = null,
+        INode kvorum, NodeMetrics? metrics = null, TimeProvider? time = null, ServerOptions? options = null,
         ServerMember[]? members = null, Func<ulong, string?>? clientUrlOf = null)
     {
         (time, options) = (time ?? TimeProvider.System, options ?? Options);
@@ -81,7 +79,7 @@ internal sealed class FakeKvorum : IKvorum
         return new(options, gate, directory, recording, () => new HttpClient(), new(NullLogger.Instance, time), time);
     }
 
-    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
+    public override Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
         throw new InvalidOperationException("Health and metrics never write.");
 
     public Task<CommandResult> ReadAsync(

@@ -156,7 +156,7 @@ public sealed class LockRouteTests
             await cluster.OkAsync(Root, $"PUT /v1/kv/b/dead/{index:x36}", 1);
         }
 
-        var node = cluster.Nodes.Servers[0].Context.Gate.LocalNode!; // It is a real node.
+        var node = cluster.Nodes.Servers[0].Node;
 
         var queues = Run(new QueueScan([], [], 9, node.Marks, TimeProvider.System) { NameRowsMax = 4 });
         var locks = Run(new LockScan([], [], 9, node.Marks, TimeProvider.System) { NameRowsMax = 4 });
@@ -188,7 +188,7 @@ public sealed class LockRouteTests
             await EnterAsync(cluster, key, lease, """{"kvorum":"semaphore","holders":2}""");
         }
 
-        var node = cluster.Nodes.Servers[0].Context.Gate.LocalNode!; // It is a real node.
+        var node = cluster.Nodes.Servers[0].Node;
         var slow = new FakeTimeProvider { AutoAdvanceAmount = TimeSpan.FromSeconds(5) };
 
         var locks = Pages(from => new LockScan([], from, 9, node.Marks, slow));

@@ -7,7 +7,7 @@ namespace Kvorum.Server.Tests.Rest;
 /// <summary>
 /// A node of one that commits at once: the real state machine without consensus, and failures on demand.
 /// </summary>
-internal sealed class MachineKvorum : IKvorum, IDisposable
+internal sealed class MachineKvorum : NodeDouble, INode, IDisposable
 {
     public const ulong Self = 1;
 
@@ -120,7 +120,7 @@ internal sealed class MachineKvorum : IKvorum, IDisposable
 
     public TimeSpan LastTimeout { get; private set; }
 
-    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
+    public override Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
     {
         lock (_lock)
         {

@@ -12,8 +12,6 @@ internal sealed class InProcessTransport(ulong node) : ITransport
 
     private PeerGate Gate => _gate ?? throw new InvalidOperationException("The node has not started.");
 
-    public bool CarriesVersions => true;
-
     public void Connect(InProcessTransport other)
     {
         Assert.Null(Gate.Judge(other.Gate.HelloTo(_node)));

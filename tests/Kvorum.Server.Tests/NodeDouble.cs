@@ -1,0 +1,62 @@
+using Kvorum.Kv;
+using Kvorum.Node;
+
+namespace Kvorum.Server.Tests;
+
+/// <summary>
+/// The members of <see cref="INode"/> that its doubles share: the node has started, and has no files, users, quotas or
+/// migration.
+/// </summary>
+internal abstract class NodeDouble
+{
+    public AuthState Auth { get; protected set; } = AuthState.Empty;
+
+    public bool IsAuthKnown { get; } = true;
+
+    public bool IsBlank { get; }
+
+    public bool IsOutdated { get; }
+
+    public AuthState? LoggedAuth => Auth;
+
+    public Migration? Migration { get; }
+
+    public QuotaState Quotas { get; } = QuotaState.Empty;
+
+    public IReadOnlyList<Holder> Holders { get; } = [];
+
+    public StateFiles? Files { get; }
+
+    public abstract Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel);
+
+    public Task<CommandResult> ProposeAsync(
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
+        ProposeAsync(command, timeout, cancel);
+
+    public virtual Task<IReadOnlyList<long>> LeasesOfAsync(
+        string user, int limit, TimeSpan timeout, CancellationToken cancel) => Task.FromResult<IReadOnlyList<long>>([]);
+
+    public virtual Task<string?[]> LeaseOwnersAsync(long[] ids, CancellationToken cancel) =>
+        Task.FromResult(new string?[ids.Length]);
+
+    public virtual Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
+        Task.FromResult(user.IsRoot);
+
+    public virtual Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
+        throw new NotSupportedException();
+
+    /// <summary>Never completes, because a double publishes no status.</summary>
+    public virtual Task WaitForAsync(Func<NodeStatus, bool> condition) => new TaskCompletionSource().Task;
+
+    public virtual void ReportWaitsTo(Action<LoadResource, string> onWait)
+    {
+        // No write waits.
+    }
+
+    public virtual void ClaimMemory(long bytes) => throw new NotSupportedException();
+
+    public virtual void DeclineLeadership(bool declines)
+    {
+        // The test decides who leads.
+    }
+}
