@@ -72,13 +72,13 @@ test('on a phone, a search lists every hit, and hits and links lead to their pag
 
 test('Back returns to the reading position', async () => {
   const { page } = await openPage(browser, url('docs/guide/dashboard.md/'), { ...phone, isPhone: true });
-  const far = link(page, 'Seeded bug');
+  const far = page.getByRole('article').locator('a[href$="lab.md/in-the-dashboard"]').last();
   await far.scrollIntoViewIfNeeded();
   await far.hover();
   const top = async () => (await far.boundingBox())?.y ?? NaN;
   const before = await top();
   await far.tap();
-  await isInSight(page, '#manual-mutants');
+  await isInSight(page, '#manual-in-the-dashboard');
   await page.goBack();
   await until('the link at its place', async () => Math.abs(await top() - before) < 2);
 });

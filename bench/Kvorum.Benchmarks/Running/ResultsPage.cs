@@ -11,9 +11,6 @@ internal sealed class ResultsPage(string path = "docs/benchmarks.md")
     public static string Machine => $"The machine has {Environment.ProcessorCount} cores "
         + $"({Regex.Match(File.ReadAllText("/proc/cpuinfo"), @"model name\s*: (.*)").Groups[1].Value}).";
 
-    public bool NamesThisMachine => File.ReadAllText(_path)
-        .ReplaceLineEndings("\n").Contains($"<!-- machine -->\n{Machine}", StringComparison.Ordinal);
-
     /// <summary>Returns the text between a table's markers.</summary>
     public string Read(string marker) => Split(marker).Table.ReplaceLineEndings("\n").Trim();
 

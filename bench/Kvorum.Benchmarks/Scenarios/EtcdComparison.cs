@@ -18,9 +18,6 @@ internal sealed class EtcdComparison(int rounds)
     private static string Version =>
         $"Kvorum {Regex.Replace(Programs.Run(Programs.Published, "version").Trim(), @"\.\d{14}\.g(\w+)", " ($1)")}";
 
-    /// <summary>A table names its machine if the manual's other tables come from another one.</summary>
-    private string OtherMachine => _manual.NamesThisMachine ? "" : $"\n{ResultsPage.Machine}";
-
     public static async Task<int> RunAsync(Arguments arguments)
     {
         var rounds = arguments.Count(0, 3);
@@ -44,11 +41,6 @@ internal sealed class EtcdComparison(int rounds)
         }
 
         var comparison = new EtcdComparison(rounds);
-        if (!tables.Keys.Except(names).Any())
-        {
-            comparison._manual.Replace("machine", ResultsPage.Machine);
-        }
-
         foreach (var name in names)
         {
             await tables[name](comparison);
@@ -79,7 +71,7 @@ internal sealed class EtcdComparison(int rounds)
     private async Task MeasureUsedStoreAsync()
     {
         var (headlines, others) = await UsedStoreScenario.MeasureAsync(rounds);
-        Write("used-store", headlines, _manual);
+        Write("replays", headlines, _guide);
         Write("used-store", others, _guide);
     }
 
@@ -88,26 +80,26 @@ internal sealed class EtcdComparison(int rounds)
         var freezes = rounds * FreezesPerRound;
         var table = await SilentNodeScenario.MeasureAsync(freezes);
         Console.WriteLine($"silent-node\n\n{table}\n");
-        _manual.Replace("silent-node", $"{table}\n\n{Version}, {freezes} rounds.{OtherMachine}");
+        _guide.Replace("silent-node", $"{table}\n\n{Version}, {freezes} rounds.\n{ResultsPage.Machine}");
     }
 
     private async Task MeasureIdleNodeAsync() =>
         Write("idle", await SmallRequests.MeasureIdleNodeAsync(rounds), _manual);
 
     private async Task MeasurePodsAsync(string name, PodLoad load) =>
-        Write(name, await PodsScenario.MeasureAsync(UsedStoreScenario.Stores, rounds, load), _manual);
+        Write(name, await PodsScenario.MeasureAsync(UsedStoreScenario.Stores, rounds, load), _guide);
 
     private async Task MeasureTransferAsync()
     {
         string[] senders = [Programs.Etcd, "rocksdb"];
         var large = await TransferScenario.MeasureAsync(senders, rounds, "large", 20_000, 200_000);
         var small = await TransferScenario.MeasureAsync(senders, rounds, "small", 2_000_000);
-        Write("transfer", $"{large}\n\n{small}", _manual);
+        Write("transfer", $"{large}\n\n{small}", _guide);
     }
 
     private void Write(string name, string table, ResultsPage page)
     {
         Console.WriteLine($"{name}\n\n{table}\n");
-        page.Replace(name, $"{table}\n\n{_conditions}{OtherMachine}");
+        page.Replace(name, $"{table}\n\n{_conditions}\n{ResultsPage.Machine}");
     }
 }

@@ -40,7 +40,7 @@ internal sealed class LargeStoreScenario : IDisposable
 
     public static async Task<int> RunAsync(Arguments arguments)
     {
-        var page = new ResultsPage();
+        var page = new ResultsPage("bench/README.md");
         var gigabytes = arguments.Number(0, 30);
         using var run = new LargeStoreScenario((long)(gigabytes * 1e9));
         if (!run.Fits("fill", 0.5))

@@ -101,8 +101,8 @@ internal sealed record Respondent(Contact Contact, ulong Cluster, ulong Node, ul
 }
 
 /// <summary>
-/// Decides whether a node may serve, based on which nodes respond at the addresses that it knows (docs/recovery.md,
-/// "Who is the cluster?"). The rule uses no clock, and draws no conclusion from an address that does not respond.
+/// Decides whether a node may serve, based on which nodes respond at the addresses that it knows. The rule uses
+/// no clock, and draws no conclusion from an address that does not respond (docs/internals/recovery-rules.md).
 /// </summary>
 internal static class IdentityRule
 {

@@ -30,7 +30,6 @@ public sealed class LimitsPageTests
         $"(at least {Size(Constant("SnapshotFile.ExpansionBytesMin"))}, at most",
         $"at most {Size(Constant("SnapshotFile.ExpansionBytesMax"))}), the backup",
         $"Each range adds {Constant("TxnWork.UnitsPerRange")}.",
-        $"Up to {Constant("TxnWorkVersion6.FreeOperations")} such operations",
         $"the limit is {Constant("UserQuota.WorkDefaultMin")} units",
         $"at most {Quota.CountMax} quotas",
         $"A prefix has up to {PrefixQuota.PrefixBytesMax} bytes",
@@ -98,18 +97,9 @@ public sealed class LimitsPageTests
         $"first bytes within {ServerLimits.RequestHeadersTimeout} |",
         $"and to {Member(new ConnectionPool(Budget), "LastingMax")}. When",
         $"as long as {Size(PeerGate.ProgressBytes)} arrive",
-        $"arrival, {Size(ReadGate.TurnBytes)} or {ReadGate.TurnBytes / ReadGate.InputBytesMin} connections",
-        $"hold over {Fraction(Budget.ReserveBytes, Budget.BytesMax)} of the budget",
-        $"Within {OfHeap(Headroom(Heap))} of the limit (at most {Size(Headroom(HugeHeap))})",
-        $"less than {Fraction(FreeBytesThatSuffice(), Headroom(Heap))} of that",
-        $"less {DescriptorBudget.SpareMax} descriptors",
-        $"| {Constant("LimitFindings.ConnectionsPercentMax")}% of the connections",
-        $"is closed after {Constant("ConnectionBudget.TemporaryTime")}, or",
         $"on the peer port (at most {PeerLimits.ConnectionsMax})",
         $"TCP keep-alive after {KeepAliveSeconds} s;",
         $"HTTP/2 client | pinged after {ConnectionLimits.PingDelay} and closed {ConnectionLimits.PingTimeout} later",
-        $"or once it has sent nothing for {ConnectionLimits.Linger}",
-        $"a GET has {ConnectionLimits.HalfCloseGrace} to finish",
         $"below {Size(ConnectionLimits.BodyBytesPerSecondMin)}/s after {ConnectionLimits.RequestBodyGrace};",
         $"at most {ServerLimits.RequestHeadersMax}, and {Size(ServerLimits.RequestHeadersBytesMax)} in total",
         $"once per reason in {PeerLimits.RepeatLogAfter}.",
@@ -121,6 +111,20 @@ public sealed class LimitsPageTests
     [Fact]
     public void The_limits_are_current() => AssertCurrent(
         "docs/limits.md", "Limits", [.. Data, .. Memory, .. Users, .. ClientMemory, .. Responses, .. Connections]);
+
+    [Fact]
+    public void The_thresholds_of_the_design_notes_are_current() => AssertCurrent(
+        "docs/internals/node-rules.md", "Connections",
+        $"Up to {Constant("TxnWorkVersion6.FreeOperations")} such operations",
+        $"arrival, {Size(ReadGate.TurnBytes)} or {ReadGate.TurnBytes / ReadGate.InputBytesMin} connections",
+        $"hold over {Fraction(Budget.ReserveBytes, Budget.BytesMax)} of the budget",
+        $"Within {OfHeap(Headroom(Heap))} of the limit (at most {Size(Headroom(HugeHeap))})",
+        $"less than {Fraction(FreeBytesThatSuffice(), Headroom(Heap))} of that",
+        $"less {DescriptorBudget.SpareMax} descriptors",
+        $"| {Constant("LimitFindings.ConnectionsPercentMax")}% of the connections",
+        $"is closed after {Constant("ConnectionBudget.TemporaryTime")}, or",
+        $"or once it has sent nothing for {ConnectionLimits.Linger}",
+        $"a GET has {ConnectionLimits.HalfCloseGrace} to finish");
 
     [Fact]
     public void The_limits_of_the_load_resources_are_current() => AssertCurrent(

@@ -1,6 +1,6 @@
 namespace Kvorum.SystemTests.Identity;
 
-/// <summary>Checks the rules of docs/recovery.md, "Who is the cluster?", on every short sequence of steps.</summary>
+/// <summary>Checks the rules of docs/internals/recovery-rules.md on every short sequence of steps.</summary>
 public sealed class IdentityModelTests(ITestOutputHelper output)
 {
     private const int AllOld = 0b111;

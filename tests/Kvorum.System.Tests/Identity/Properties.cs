@@ -1,6 +1,6 @@
 namespace Kvorum.SystemTests.Identity;
 
-/// <summary>The ways to violate the five guarantees in docs/recovery.md, "Who is the cluster?".</summary>
+/// <summary>The ways to violate the five guarantees in docs/internals/recovery-rules.md.</summary>
 internal enum Fault
 {
     // 1. Within one history no acknowledged write is lost, and the logs of two histories never mix.
