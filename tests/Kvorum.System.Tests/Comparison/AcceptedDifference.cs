@@ -6,7 +6,7 @@ namespace Kvorum.SystemTests.Comparison;
 /// than a failure.
 /// </summary>
 /// <param name="Since">The release that made the change. Only earlier ones may be better.</param>
-/// <param name="Row">The first cell of its row in the upgrade guide.</param>
+/// <param name="Row">The first cell of its row in the changelog's upgrade steps.</param>
 internal sealed record AcceptedDifference(string Since, string Row, string Reason, Func<Difference, bool> Matches)
 {
     public static AcceptedDifference[] All { get; } =

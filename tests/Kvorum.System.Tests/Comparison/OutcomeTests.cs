@@ -48,10 +48,10 @@ public sealed class OutcomeTests
     }
 
     [Fact]
-    public void Each_accepted_difference_has_its_row_in_the_upgrade_guide()
+    public void Each_accepted_difference_has_its_row_in_the_changelog()
     {
-        var guide = Repository.Read("docs/guide/upgrades.md");
+        var changelog = Repository.Read("CHANGELOG.md");
 
-        Assert.All(AcceptedDifference.All, accepted => Assert.Contains($"\n| {accepted.Row} |", guide));
+        Assert.All(AcceptedDifference.All, accepted => Assert.Contains($"\n| {accepted.Row} |", changelog));
     }
 }

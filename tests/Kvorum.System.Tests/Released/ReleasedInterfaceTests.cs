@@ -9,7 +9,7 @@ namespace Kvorum.SystemTests.Released;
 /// </summary>
 public sealed class ReleasedInterfaceTests
 {
-    /// <summary>Released names that have changed on purpose. Each has its step in the upgrade guide.</summary>
+    /// <summary>Released names that have changed on purpose. Each has its step in the changelog.</summary>
     private static readonly Dictionary<string, string> Changed = new()
     {
         [".items[].lease:number"] = ".items[].lease:string",

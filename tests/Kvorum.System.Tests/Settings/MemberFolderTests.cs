@@ -140,7 +140,7 @@ public sealed class MemberFolderTests : IDisposable
             Assert.Equal([At("data/member")], Directory.GetFileSystemEntries(At("data")));
         }
 
-        // The way back that the upgrade guide describes.
+        // The way back that the changelog describes.
         await Tool.RunAsync("sh", At("data"), "-c", "mv member/kvorum/* . && rm -r member");
         Assert.Equal("red", await SwapAsync("green"));
         using var node = KvorumProcess.Start(released, flags, new Dictionary<string, string>());
