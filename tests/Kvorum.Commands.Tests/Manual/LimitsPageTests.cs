@@ -95,7 +95,7 @@ public sealed class LimitsPageTests
     private static FormattableString[] Connections =>
     [
         $"first bytes within {ServerLimits.RequestHeadersTimeout} |",
-        $"and to {Member(new ConnectionPool(Budget), "LastingMax")}. When",
+        $"and to {Member(new ConnectionPool(Budget), "LastingMax")} |",
         $"as long as {Size(PeerGate.ProgressBytes)} arrive",
         $"on the peer port (at most {PeerLimits.ConnectionsMax})",
         $"TCP keep-alive after {KeepAliveSeconds} s;",
