@@ -50,7 +50,7 @@ public sealed class ThirdPartyNotices : Microsoft.Build.Utilities.Task
             }
         }
 
-        var dashboard = File.ReadAllText($"{Root}src/Kvorum.Server/Dashboard/Assets/licences.txt");
+        var dashboard = File.ReadAllText($"{Root}src/Kvorum.Server.Hosting/Dashboard/Assets/licences.txt");
         AddText("The dashboard's libraries", dashboard);
         foreach (var licence in _licences)
         {

@@ -162,7 +162,7 @@ step_web() {
   npm run lint
   run_vitest --outputFile="$RESULTS/web.xml"
   npx vite build --outDir "$RESULTS/dashboard" --emptyOutDir
-  diff -rq ../src/Kvorum.Server/Dashboard/Assets "$RESULTS/dashboard" ||
+  diff -rq ../src/Kvorum.Server.Hosting/Dashboard/Assets "$RESULTS/dashboard" ||
     fail_with echo "The committed dashboard differs from a fresh build: run 'npm run build' in web/ and commit."
 }
 

@@ -34,7 +34,7 @@ export default defineConfig({
   // A busy machine is no failure.
   test: { include: ['tests/**/*.test.ts'], testTimeout: 60_000 },
   build: {
-    outDir: '../src/Kvorum.Server/Dashboard/Assets',
+    outDir: '../src/Kvorum.Server.Hosting/Dashboard/Assets',
     emptyOutDir: true,
     target: 'es2022',
     modulePreload: false,

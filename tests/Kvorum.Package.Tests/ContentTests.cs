@@ -209,9 +209,12 @@ public sealed class ContentTests(PackageFeed feed)
         return copy;
     }
 
-    private static IEnumerable<string?> FriendsOf(string assembly) =>
-        XDocument.Load(Repository.At($"src/{assembly}/{assembly}.csproj")).Descendants("InternalsVisibleTo")
-            .Select(friend => (string?)friend.Attribute("Include"));
+    private static IEnumerable<string?> FriendsOf(string assembly)
+    {
+        var isOfServer = assembly.StartsWith("Kvorum.Server", StringComparison.Ordinal);
+        return XDocument.Load(Repository.At(isOfServer ? "src/Server.props" : $"src/{assembly}/{assembly}.csproj"))
+            .Descendants("InternalsVisibleTo").Select(friend => (string?)friend.Attribute("Include"));
+    }
 
     private List<string> AssembliesOf(string id)
     {

@@ -10,7 +10,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
 {
     /// <summary>Pages on embedded nodes. The README has both kinds of example; all others are about clients.</summary>
     private static readonly string[] NodePages =
-        ["docs/guide/embedding.md", "src/Kvorum.Server/README.md", "src/Kvorum.Testing/README.md"];
+        ["docs/guide/embedding.md", "src/Kvorum.Server.Hosting/README.md", "src/Kvorum.Testing/README.md"];
 
     private static readonly string[] ClientUsings = ["using Kvorum.Client;"];
 

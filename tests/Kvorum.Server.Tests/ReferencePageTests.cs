@@ -13,7 +13,7 @@ public sealed class ReferencePageTests
     [Fact]
     public void Every_route_is_listed()
     {
-        using var document = JsonDocument.Parse(Repository.Read("src/Kvorum.Server/Rest/openapi.json"));
+        using var document = JsonDocument.Parse(Repository.Read("src/Kvorum.Server.Api/Rest/openapi.json"));
         var sections = Repository.Read("docs/http-api.md").Split("\n## ");
         var routes = (
             from path in document.RootElement.GetProperty("paths").EnumerateObject()

@@ -41,8 +41,10 @@ public sealed class FolderTests
     [Fact]
     public void Front_ends_do_not_use_each_other()
     {
-        string[] frontEnds = ["Etcd", "Rest", "Dashboard", "Lab", "Embedding"];
-        var uses = Uses("Kvorum.Server", (user, used) => frontEnds.Intersect([user, used]).Count() == 2);
+        string[] frontEnds = ["Etcd", "Rest", "Dashboard", "Embedding"];
+        string[] projects = ["Kvorum.Server.Api", "Kvorum.Server.Hosting"];
+        var uses = projects.SelectMany(
+            project => Uses(project, (user, used) => frontEnds.Intersect([user, used]).Count() == 2));
 
         Findings.MustBeEmpty(
             [.. uses.Select(use => $"{use.User} uses {use.Type}")],
@@ -54,7 +56,7 @@ public sealed class FolderTests
         [
             .. SourceFile.All
                 .Where(file =>
-                    Regex.IsMatch(file.Path, "^src/Kvorum.Server/(Etcd|Grpc|Rest|Status|Dashboard|Metrics)/"))
+                    Regex.IsMatch(file.Path, @"^src/Kvorum\.Server[.\w]*/(Etcd|Grpc|Rest|Status|Dashboard|Metrics)/"))
                 .SelectMany(file => file.FindInCode(
                     new Regex(@"\b(IKvorum|IServerKvorum|INode|KvorumNode|LocalNode|RunningNode|ForServer)\b"))),
         ],

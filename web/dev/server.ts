@@ -43,7 +43,7 @@ function dashboard(cluster: MadeUpCluster): Record<string, Answer> {
       node: 'n1', version: 'dev', lab: true, nodes: cluster.nodes.map((node, index) => ({ name: node.name, url: `http://127.0.0.1:${2379 + index}` })),
     }),
     'GET /dashboard/tour-[\\w-]+\\.jsonl\\.gz': (request, response) => {
-      createReadStream(`../src/Kvorum.Server/Dashboard/Recordings/${request.url?.split('/').at(-1)}`)
+      createReadStream(`../src/Kvorum.Server.Hosting/Dashboard/Recordings/${request.url?.split('/').at(-1)}`)
         .on('error', () => response.writeHead(404).end()).pipe(response);
     },
     'GET /dashboard/manual/[\\w/-]+\\.(md|cs|svg)': (request, response) => {

@@ -14,7 +14,7 @@ import { Diverged, Simulator } from './simulator';
 // `npm run recordings`: plays each tour on the real node code in the simulator. A random timeout can take a run off its
 // script, so the first seed counts on which every step's claim comes true.
 
-const folder = process.env.KVORUM_RECORDINGS ?? join(import.meta.dirname, '../../src/Kvorum.Server/Dashboard/Recordings');
+const folder = process.env.KVORUM_RECORDINGS ?? join(import.meta.dirname, '../../src/Kvorum.Server.Hosting/Dashboard/Recordings');
 const seedsMax = 12;
 /** Simulated milliseconds. */
 const [settleTime, watchTime, timingsTime] = [1500, 1500, 2200];

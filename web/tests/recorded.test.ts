@@ -8,7 +8,7 @@ import { readTake } from '../src/views/learn/load';
 import { fileOf, takes, type Take } from '../src/views/learn/scenes';
 import { expectClaims, expectSafety } from './claims';
 
-const folder = join(import.meta.dirname, '../../src/Kvorum.Server/Dashboard/Recordings');
+const folder = join(import.meta.dirname, '../../src/Kvorum.Server.Hosting/Dashboard/Recordings');
 const bytesOf = (take: Take) => readFileSync(join(folder, fileOf(take)));
 const takeOf = (id: string) => takes.find((take) => take.id === id) as Take;
 const read = (take: Take, bytes = bytesOf(take)) => readTake(take, new Blob([bytes]));

@@ -14,7 +14,7 @@ internal static class EtcdCommandLine
 
     /// <summary>The output of 'etcd --version'. Deployment tools parse its first line.</summary>
     public static string Version =>
-        $"etcd Version: {Server.Etcd.EtcdVersion.Server}\nKvorum Version: {ServerVersion.Text}";
+        $"etcd Version: {EtcdVersion.Server}\nKvorum Version: {ServerVersion.Text}";
 
     /// <summary>Whether the program was started through a link or a copy named etcd.</summary>
     public static bool IsProgramNamedEtcd()

@@ -1,5 +1,4 @@
 using Kvorum.Node;
-using Kvorum.Server.Etcd;
 
 namespace Kvorum.Server;
 

@@ -1,5 +1,4 @@
 using Kvorum.Node;
-using Kvorum.Server.Rest;
 
 namespace Kvorum.Server;
 

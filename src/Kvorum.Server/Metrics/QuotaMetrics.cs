@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
-using Kvorum.Server.Rest;
 
 namespace Kvorum.Server;
 

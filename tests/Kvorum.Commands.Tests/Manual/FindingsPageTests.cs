@@ -69,8 +69,8 @@ public sealed partial class FindingsPageTests
     /// <summary>Each place where a severity is followed by a code. One that cannot be read fails the test.</summary>
     private static List<(string Code, Severity Severity)> InSources()
     {
-        var sources = Repository.SourceFiles().Where(path => path.Split('/') is ["src", "Kvorum.Server", ..]
-            or ["src", "Kvorum.Commands", ..]).Select(Repository.Read).ToList();
+        var sources = Repository.SourceFiles().Where(path => Regex.IsMatch(path, @"^src/Kvorum\.(Server|Commands)"))
+            .Select(Repository.Read).ToList();
         var constants = sources.SelectMany(source => CodeConstant().Matches(source))
             .ToLookup(constant => constant.Groups[1].Value, constant => constant.Groups[2].Value);
         List<(string, Severity)> found = [];

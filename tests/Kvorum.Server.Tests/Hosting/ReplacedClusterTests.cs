@@ -530,7 +530,7 @@ public sealed class ReplacedClusterTests
         await Wait.UntilAsync(
             "the write on every disk", Wait.Usual, () => servers.All(one => one.Node.TermAt(written) is not null));
         var path = $"{cluster.Options(1).DataPath}.db";
-        using (var snapshot = await SnapshotService.TakeAsync(
+        using (var snapshot = await LiveSnapshot.TakeAsync(
             servers[0].Context, () => servers[0].Node.CaptureAsync(Cancel), NullLogger.Instance, Cancel))
         {
             var bytes = snapshot.Read().SelectMany(part => part.ToArray()).ToArray();

@@ -19,13 +19,26 @@ internal sealed record ProjectRule(
         "System.Threading", // Volatile, for views read by other threads; the analyzer bans threads and locks
     ];
 
+    private static readonly string[] BelowServer =
+        ["Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Protocol", "Kvorum.Client"];
+
+    private static readonly string[] ServerPackages =
+        ["BCrypt.Net-Next", "Google.Protobuf", "Microsoft.IdentityModel.JsonWebTokens"];
+
+    /// <summary>The server as the program has it, with the parts that the package Kvorum lacks.</summary>
+    private static readonly string[] WholeServer =
+    [
+        "Kvorum.Server", "Kvorum.Server.Backup", "Kvorum.Server.Api", "Kvorum.Server.Hosting",
+        "Kvorum.Server.Buckets",
+    ];
+
     public static IReadOnlyList<ProjectRule> All { get; } =
     [
         new("Kvorum.Raft", "Kvorum.Raft", [], [], PureFrameworks),
         new("Kvorum.Kv", "Kvorum.Kv", ["Kvorum.Raft"], [],
             [.. PureFrameworks, "System.Security.Cryptography"]), // SHA-256
         new("Kvorum.RocksDb", "Kvorum.RocksDb",
-            ["Kvorum.Kv", "Kvorum.Raft", "Kvorum.Storage", "Kvorum.Server"], ["RocksDB"]),
+            ["Kvorum.Kv", "Kvorum.Raft", "Kvorum.Storage", "Kvorum.Server", "Kvorum.Server.Hosting"], ["RocksDB"]),
         new("Kvorum.Storage", "Kvorum.Storage", ["Kvorum.Raft"], ["ZstdSharp.Port"]),
         new("Kvorum.Node", "Kvorum.Node", ["Kvorum.Raft", "Kvorum.Kv", "Kvorum.Storage"], []),
         new("Kvorum.Retries", "Kvorum.Retries", [], []),
@@ -35,37 +48,37 @@ internal sealed record ProjectRule(
         new("Kvorum.Client", "Kvorum.Client", ["Kvorum.Protocol", "Kvorum.Retries"], ["Google.Protobuf"]),
         new("Kvorum.Client.AspNetCore", "Kvorum.Client.AspNetCore", ["Kvorum.Client"], []),
         new("Kvorum.DistributedLock", "Kvorum.DistributedLock", ["Kvorum.Client"], ["DistributedLock.Core"]),
-        new("Kvorum.Server", "Kvorum.Server",
-            ["Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Protocol", "Kvorum.Client"],
-            [
-                "BCrypt.Net-Next", "Google.Protobuf", "Microsoft.AspNetCore.OpenApi",
-                "Microsoft.IdentityModel.JsonWebTokens", "ZstdSharp.Port",
-            ]),
+        new("Kvorum.Server", "Kvorum.Server", BelowServer, ServerPackages),
+        new("Kvorum.Server.Backup", "Kvorum.Server.Backup", [.. BelowServer, "Kvorum.Server"], ["Google.Protobuf"]),
+        new("Kvorum.Server.Api", "Kvorum.Server.Api",
+            [.. BelowServer, "Kvorum.Server", "Kvorum.Server.Backup"], ["Google.Protobuf"]),
+        new("Kvorum.Server.Hosting", "Kvorum.Server.Hosting",
+            [.. BelowServer, "Kvorum.Server", "Kvorum.Server.Backup", "Kvorum.Server.Api"],
+            [.. ServerPackages, "ZstdSharp.Port"]),
+        new("Kvorum.Server.Buckets", "Kvorum.Server.Buckets", ["Kvorum.Server", "Kvorum.Server.Backup"],
+            ["AWSSDK.S3", "AWSSDK.SecurityToken", "AWSSDK.SSO", "AWSSDK.SSOOIDC"]),
         new("Kvorum.Orleans", "Kvorum.Orleans", ["Kvorum.Client"], ["Microsoft.Orleans.Reminders"]),
         new("Kvorum.ServiceDiscovery", "Kvorum.ServiceDiscovery", ["Kvorum.Client"],
             ["Microsoft.Extensions.ServiceDiscovery"]),
-        new("Kvorum.Testing", "Kvorum.Testing", ["Kvorum.Server", "Kvorum.Node", "Kvorum.Client"], []),
+        new("Kvorum.Testing", "Kvorum.Testing",
+            ["Kvorum.Server", "Kvorum.Server.Hosting", "Kvorum.Node", "Kvorum.Client"], []),
         new("Kvorum.Aspire.Hosting", "Kvorum.Aspire.Hosting", ["Kvorum.Cli"], ["Aspire.Hosting"]),
         new("Kvorum.Aspire.Client", "Kvorum.Aspire.Client", ["Kvorum.Client"],
             ["Microsoft.Extensions.Diagnostics.HealthChecks", "OpenTelemetry.Extensions.Hosting"]),
         new("Kvorum.Commands", "Kvorum.Commands",
-            [
-                "Kvorum.Server", "Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Client", "Kvorum.Retries",
-                "Kvorum.Protocol", "Kvorum.RocksDb",
-            ],
+            [.. BelowServer, .. WholeServer, "Kvorum.Retries", "Kvorum.RocksDb"],
             [
                 "System.CommandLine", "Spectre.Console", "YamlDotNet", "OpenTelemetry.Exporter.OpenTelemetryProtocol",
-                "Microsoft.Extensions.Hosting.WindowsServices", "AWSSDK.S3", "AWSSDK.SecurityToken", "AWSSDK.SSO",
-                "AWSSDK.SSOOIDC",
+                "Microsoft.Extensions.Hosting.WindowsServices",
             ]),
         new("Kvorum.Harness", "Kvorum.Harness",
             [
-                "Kvorum.Commands", "Kvorum.Server", "Kvorum.Node", "Kvorum.Kv", "Kvorum.Storage", "Kvorum.Client",
-                "Kvorum.Retries", "Kvorum.Protocol", "Kvorum.RocksDb", "Kvorum.Simulator",
+                .. BelowServer, .. WholeServer, "Kvorum.Commands", "Kvorum.Retries", "Kvorum.RocksDb",
+                "Kvorum.Simulator",
             ],
             ["System.CommandLine", "Spectre.Console"]),
         new("Kvorum.Cli", "kvorum",
-            ["Kvorum.Commands", "Kvorum.Harness", "Kvorum.Server", "Kvorum.Client"], ["System.CommandLine"]),
+            ["Kvorum.Commands", "Kvorum.Harness", .. WholeServer, "Kvorum.Client"], ["System.CommandLine"]),
     ];
 
     /// <summary>

@@ -2,7 +2,7 @@ import { Marked } from 'marked';
 
 export const indexPage = 'docs/README.md';
 
-/** Whether the node serves this file of the source tree: the list is in src/Kvorum.Server/Dashboard/Bundle.targets. */
+/** Whether the node serves this file of the source tree: the list is in src/Kvorum.Server.Hosting/Dashboard/Bundle.targets. */
 export function isPage(path: string): boolean {
   return /^(README|CHANGELOG|docs\/(guide\/)?[\w-]+|samples\/\w+\/README)\.md$|^samples\/\w+\/(AppHost\/)?\w+\.cs$/.test(path);
 }

@@ -2,11 +2,12 @@ using System.Security.Cryptography;
 using Google.Protobuf;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Server.Grpc;
 using Microsoft.Extensions.Logging;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Etcd;
 
 /// <summary>
 /// etcd's Maintenance.Snapshot: streams the store as an etcd database file, with every write that was acknowledged
@@ -17,20 +18,10 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
     /// <summary>The maximum number of concurrent snapshots. Each keeps a copy of all rows on disk.</summary>
     public const int SnapshotsMax = 2;
 
-    /// <summary>The disk space that a snapshot must leave free, as a multiple of the WAL segment size.</summary>
-    private const int ReservedSegments = 2;
-
     /// <summary>The call fails if the client reads nothing for this long.</summary>
     private static readonly TimeSpan IdleMax = TimeSpan.FromMinutes(1);
 
     private int _open;
-
-    /// <summary>
-    /// Returns the memory needed to produce one snapshot. That is twice the size of a batch of rows, because sorting
-    /// the batch needs the same amount again.
-    /// </summary>
-    public static int MemoryBytesOf(ServerContext context) =>
-        2 * (int)Math.Min(context.Budget.BytesMax / 16, RowSorter.BatchBytes);
 
     public IEnumerable<GrpcMethod> Methods()
     {
@@ -54,9 +45,9 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             // Reserve the memory even if that exceeds the budget, so that a backup is never refused for lack of memory.
             // This is safe because only a few snapshots run at a time, and their buffers are sized in proportion to the
             // budget.
-            call.Memory.Overdraw(MemoryBytesOf(node.Context));
+            call.Memory.Overdraw(LiveSnapshot.MemoryBytesOf(node.Context));
             call.Memory.MustRespond = true;
-            using var file = await TakeAsync(node.Context, () => CaptureAsync(call), logger, call.Cancel)
+            using var file = await LiveSnapshot.TakeAsync(node.Context, () => CaptureAsync(call), logger, call.Cancel)
                 .ConfigureAwait(false);
             if (file.OmitsHistory)
             {
@@ -68,40 +59,6 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
         finally
         {
             Interlocked.Decrement(ref _open);
-        }
-    }
-
-    public static async Task<SnapshotFile> TakeAsync(
-        ServerContext context, Func<Task<NodeCapture>> captureAsync, ILogger logger, CancellationToken cancel)
-    {
-        var options = context.Options;
-        var batchBytes = MemoryBytesOf(context) / 2;
-        var scratch = new ScratchFile(options.DataPath, ReservedSegments * options.WalSegmentBytes);
-        try
-        {
-            MemberStatus[] members =
-            [
-                .. context.Status.Members.Select(member => member with { Address = context.Members.AddressOf(member) }),
-            ];
-            var expansionBytesMax = SnapshotFile.ExpansionBytesFor(context.Status);
-            var capture = await captureAsync().ConfigureAwait(false);
-
-            // SnapshotFile.Create blocks on the disk for seconds, so run it on a dedicated thread. Start it even after
-            // cancellation, because it is responsible for disposing 'capture'.
-            var file = await Task.Factory.StartNew(
-                () => SnapshotFile.Create(capture, members, scratch, cancel, batchBytes, expansionBytesMax),
-                CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
-            if (file.OmitsHistory)
-            {
-                logger.BackupOmitsHistory(file.Revision, expansionBytesMax);
-            }
-
-            return file;
-        }
-        catch
-        {
-            scratch.Dispose();
-            throw;
         }
     }
 

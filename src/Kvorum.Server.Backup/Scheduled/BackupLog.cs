@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-internal static partial class Log
+internal static partial class BackupLog
 {
     [LoggerMessage(2600, LogLevel.Information, "Saved and verified the backup {File}.")]
     public static partial void BackupSaved(this ILogger logger, string file);

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
-internal static partial class Log
+internal static partial class SnapshotLog
 {
     [LoggerMessage(2190, LogLevel.Warning,
         "The backup at revision {Revision} has all keys but no history: in etcd's format, old versions of lists would "

@@ -1,5 +1,4 @@
 using Kvorum.Server.Etcd.Json;
-using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Server.Grpc;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;

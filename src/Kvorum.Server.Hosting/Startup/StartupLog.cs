@@ -2,16 +2,8 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-internal static partial class Log
+internal static partial class StartupLog
 {
-    [LoggerMessage(2150, LogLevel.Information, "Data directory: {Path} ({State}).")]
-    public static partial void DataDirectory(this ILogger logger, string path, string state);
-
-    [LoggerMessage(2151, LogLevel.Warning,
-        "The data directory {Path} has {Mistake} in its path and may be outside of the intended volume. It is used "
-        + "because it exists. To correct it, stop the node, move the directory and change --data-dir.")]
-    public static partial void DataPathLooksMistyped(this ILogger logger, string path, string mistake);
-
     [LoggerMessage(2159, LogLevel.Warning,
         "Using --max-request-bytes {Bytes} and --max-txn-ops {Operations}. A request is limited to 32 MiB, 1/24 of "
         + "the memory limit and 65,535 operations.")]
@@ -21,10 +13,6 @@ internal static partial class Log
         "Using --quota-backend-bytes {Bytes} from cluster version 5 on: the memory engine can hold at most 5/8 of the "
         + "memory limit. For more, raise that limit or use --engine rocksdb.")]
     public static partial void QuotaReduced(this ILogger logger, long bytes);
-
-    [LoggerMessage(2152, LogLevel.Warning,
-        "The data directory {Path} also holds data of etcd, which this node does not serve; see 'kvorum import'.")]
-    public static partial void DataDirectoryHoldsEtcd(this ILogger logger, string path);
 
     [LoggerMessage(2153, LogLevel.Warning,
         "Forced new cluster {ClusterId} with this node's data. Members of cluster {FormerClusterId} stop when they "

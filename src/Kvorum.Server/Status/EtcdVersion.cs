@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server;
 
 /// <summary>The etcd version that Kvorum reports. Clients enable features based on it.</summary>
 internal static class EtcdVersion

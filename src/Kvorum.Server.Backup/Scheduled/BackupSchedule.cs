@@ -149,13 +149,13 @@ internal sealed class BackupSchedule(
         var started = time.GetUtcNow();
         await node.ReadAsync(AnyKey, Consistency.Linearizable, context.Gate.Timeout, stop).ConfigureAwait(false);
 
-        var memoryBytes = SnapshotService.MemoryBytesOf(context);
+        var memoryBytes = LiveSnapshot.MemoryBytesOf(context);
         context.Budget.Overdraw(MemoryUse.Streams, memoryBytes);
         try
         {
             // Write the snapshot to a local scratch file first. If it went straight to a slow backup disk, the storage
             // engine's read view would stay open for the whole copy.
-            using var snapshot = await SnapshotService.TakeAsync(context, () => node.CaptureAsync(stop), logger, stop)
+            using var snapshot = await LiveSnapshot.TakeAsync(context, () => node.CaptureAsync(stop), logger, stop)
                 .ConfigureAwait(false);
             await _worker.RunAsync(onProgress => Save(snapshot, started, onProgress), stop).ConfigureAwait(false);
         }

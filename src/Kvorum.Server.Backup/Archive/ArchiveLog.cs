@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-internal static partial class Log
+internal static partial class ArchiveLog
 {
     [LoggerMessage(2610, LogLevel.Information, "Archiving to timeline {Timeline} of {Location}.")]
     public static partial void ArchiveOpened(this ILogger logger, string timeline, string location);
