@@ -116,6 +116,8 @@ has kube-apiserver kube-controller-manager kubectl helm ||
   from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4
 from_conda compose docker-compose=5 # Debian 12 has only version 1.
 has syft || from_conda syft syft=1.44 # It writes a release's bills of materials.
+fetch "Aspire's CLI" timeout -k 10 600 dotnet tool install Aspire.Cli --version 17.0.0 --tool-path "$tools/aspire"
+export PATH="$tools/aspire:$PATH"
 has weed || from_conda seaweedfs seaweedfs=4.18 # An S3 server.
 if [[ " $* " == *" --long "* ]]; then
   fetch "qemu and brotli" apt_install qemu-user libc6-arm64-cross libstdc++6-arm64-cross brotli

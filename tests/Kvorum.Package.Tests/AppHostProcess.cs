@@ -15,10 +15,14 @@ internal sealed class AppHostProcess : IDisposable
             File.CreateSymbolicLink(_tools.At(tool), Tool.Require(tool, "on the PATH"));
         }
 
+        File.CreateSymbolicLink(_tools.At("aspire"), Tool.Require("aspire", "the .NET tool Aspire.Cli"));
         _process = KvorumProcess.Start(
             _tools.At("dotnet"), ["run", "--project", project, "--", .. arguments], new Dictionary<string, string>
             {
                 ["PATH"] = _tools.Path,
+                // The CLI would start the AppHost itself, and add a certificate to the user's trusted ones.
+                ["ASPIRE_SUPPRESS_CLI_RUN_HOOK"] = "true",
+                ["ASPIRE_CLI_TELEMETRY_OPTOUT"] = "true",
                 ["ASPIRE_VERSION_CHECK_DISABLED"] = "true",
                 ["ASPIRE_DASHBOARD_TELEMETRY_OPTOUT"] = "true",
                 ["DOTNET_CLI_TELEMETRY_OPTOUT"] = "1",

@@ -70,8 +70,7 @@ public sealed class AspireTests(PackageFeed feed) : IDisposable
     public async Task A_cluster_shows_the_state_of_its_nodes_and_is_published_as_a_parameter()
     {
         var project = $"{CopyOfSample("aspire-states")}/AppHost";
-        var (file, manifest) = ($"{project}/AppHost.csproj", $"{project}/manifest.json");
-        await File.WriteAllLinesAsync(file, File.ReadAllLines(file).Where(line => !line.Contains("ProjectReference")));
+        var manifest = $"{project}/manifest.json";
         File.Copy($"{Repository.Root}/tests/Kvorum.Package.Tests/AppHostProgram.txt", $"{project}/AppHost.cs", true);
 
         using var run = new AppHostProcess(project, "--port", $"{_port}");

@@ -11,12 +11,12 @@ var orleans = builder.AddOrleans("shop")
     .WithGrainStorage("Default", kv)
     .WithReminders(kv);
 
-var silo = builder.AddProject<Projects.Silo>("silo")
+var silo = builder.AddDotnetProject("silo", "../Silo/Silo.csproj")
     .WithReference(orleans)
     .WaitFor(kv)
     .WithReplicas(2);
 
-builder.AddProject<Projects.Web>("web")
+builder.AddDotnetProject("web", "../Web/Web.csproj")
     .WithHttpEndpoint(builder.Configuration.GetValue("port", 5080))
     .WithHttpHealthCheck("/health")
     .WithReference(orleans.AsClient())
