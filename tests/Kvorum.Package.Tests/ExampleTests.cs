@@ -26,7 +26,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
         <PackageReference Include="Aspire.Hosting.Orleans" Version="17.0.0" />
         <PackageReference Include="Grpc.HealthCheck" Version="2.85.0" />
         <PackageReference Include="Grpc.Net.ClientFactory" Version="2.85.0" />
-        <PackageReference Include="Microsoft.Extensions.Caching.Hybrid" Version="11.0.1" />
+        <PackageReference Include="Microsoft.Extensions.Caching.Hybrid" Version="11.1.0" />
         <PackageReference Include="Microsoft.Extensions.Http.Resilience" Version="11.1.0" />
         <PackageReference Include="Microsoft.Extensions.ServiceDiscovery.Yarp" Version="11.1.0" />
         <PackageReference Include="Microsoft.FeatureManagement" Version="4.8.0" />
