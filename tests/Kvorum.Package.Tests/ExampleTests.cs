@@ -8,9 +8,10 @@ namespace Kvorum.Package.Tests;
 [Trait("Campaign", "sample")]
 public sealed partial class ExampleTests(PackageFeed feed)
 {
+    private const string Given = "tests/Kvorum.Package.Tests/Given.txt";
+
     /// <summary>Pages on embedded nodes. The README has both kinds of example; all others are about clients.</summary>
-    private static readonly string[] NodePages =
-        ["docs/guide/embedding.md", "src/Kvorum.Server.Hosting/README.md", "src/Kvorum.Testing/README.md"];
+    private static readonly string[] NodePages = ["docs/guide/embedding.md", "src/Kvorum.Server", "src/Kvorum.Testing"];
 
     private static readonly string[] ClientUsings = ["using Kvorum.Client;"];
 
@@ -35,9 +36,28 @@ public sealed partial class ExampleTests(PackageFeed feed)
         """;
 
     [Fact]
-    public async Task Every_example_compiles()
+    public Task Every_example_compiles() => CompileAsync(Repository.Root, feed.NewFolder("examples"));
+
+    [Fact]
+    public async Task Every_example_of_the_last_release_compiles_unchanged()
     {
-        var folder = feed.NewFolder("examples");
+        using var released = await ReleasedBuild.CheckOutAsync(ReleasedBuild.Last, "README.md", "docs", "src", Given);
+        await CompileAsync(released.Path, feed.NewFolder("released-examples"));
+    }
+
+    [Theory]
+    [InlineData("builder.AddKvorum(\"kv\"")]
+    [InlineData("builder.AddKvorumClient(")]
+    [InlineData("UseKvorumClustering(")]
+    [InlineData("KvorumDistributedSynchronizationProvider(")]
+    [InlineData("PersistKeysToKvorum(")]
+    [InlineData("AddKvorumLeaderService<")]
+    [InlineData("AddSource(\"Kvorum.*\")")]
+    public void Every_integration_is_among_the_compiled_examples(string call) => Assert.Contains(
+        call, string.Concat(UserPages.Examples("docs/guide/integrations.md")), StringComparison.Ordinal);
+
+    private async Task CompileAsync(string root, string folder)
+    {
         var packages = PackageFeed.Ids.Select(
             id => $"""<PackageReference Include="{id}" Version="{feed.Version}" />""");
         await File.WriteAllTextAsync(Path.Combine(folder, "examples.csproj"), $"""
@@ -56,11 +76,11 @@ public sealed partial class ExampleTests(PackageFeed feed)
               </ItemGroup>
             </Project>
             """);
-        File.Copy(Path.Combine(AppContext.BaseDirectory, "Given.txt"), Path.Combine(folder, "Given.cs"));
+        File.Copy(Path.Combine(root, Given), Path.Combine(folder, "Given.cs"));
         var count = 0;
-        foreach (var page in UserPages.Pages())
+        foreach (var page in UserPages.Pages(root))
         {
-            foreach (var example in UserPages.Examples(page))
+            foreach (var example in UserPages.Examples(page, root))
             {
                 count++;
                 await File.WriteAllTextAsync(Path.Combine(folder, $"Example{count}.cs"), Wrap(page, count, example));
@@ -71,17 +91,6 @@ public sealed partial class ExampleTests(PackageFeed feed)
         await Tool.DotnetAsync(folder, "build", Tool.CompilerServer);
     }
 
-    [Theory]
-    [InlineData("builder.AddKvorum(\"kv\"")]
-    [InlineData("builder.AddKvorumClient(")]
-    [InlineData("UseKvorumClustering(")]
-    [InlineData("KvorumDistributedSynchronizationProvider(")]
-    [InlineData("PersistKeysToKvorum(")]
-    [InlineData("AddKvorumLeaderService<")]
-    [InlineData("AddSource(\"Kvorum.*\")")]
-    public void Every_integration_is_among_the_compiled_examples(string call) => Assert.Contains(
-        call, string.Concat(UserPages.Examples("docs/guide/integrations.md")), StringComparison.Ordinal);
-
     /// <summary>
     /// Statements become a method; using directives go in front of it, types behind it, where a program has them as
     /// well.
@@ -90,7 +99,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
     {
         var lines = example.Split('\n');
         var isAppHost = example.Contains("builder.AddDotnetProject(", StringComparison.Ordinal);
-        var isNode = NodePages.Contains(page)
+        var isNode = NodePages.Any(start => page.StartsWith(start, StringComparison.Ordinal))
             || (page == "README.md" && example.Contains("IKvorum", StringComparison.Ordinal));
         var usings = lines.Where(line => Using().IsMatch(line))
             .Concat(isAppHost ? ["using Aspire.Hosting;"] : isNode ? NodeUsings : ClientUsings)

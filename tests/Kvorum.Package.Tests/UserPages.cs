@@ -9,16 +9,16 @@ internal static partial class UserPages
         Examples("docs/guide/embedding.md").Single(example => example.Contains("\"copy\""));
 
     /// <summary>Relative to the root.</summary>
-    public static IEnumerable<string> Pages() =>
-        Directory.EnumerateFiles(Repository.At("docs/guide"), "*.md")
-            .Concat(Directory.EnumerateFiles(Repository.At("src"), "README.md", SearchOption.AllDirectories))
-            .Select(page => Path.GetRelativePath(Repository.Root, page))
+    public static IEnumerable<string> Pages(string root) =>
+        Directory.EnumerateFiles($"{root}/docs/guide", "*.md")
+            .Concat(Directory.EnumerateFiles($"{root}/src", "README.md", SearchOption.AllDirectories))
+            .Select(page => Path.GetRelativePath(root, page))
             .Append("README.md")
             .Order(StringComparer.Ordinal);
 
     /// <summary>The C# in a page, block by block.</summary>
-    public static IEnumerable<string> Examples(string page) =>
-        Example().Matches(Repository.Read(page)).Select(match => match.Groups[1].Value);
+    public static IEnumerable<string> Examples(string page, string? root = null) =>
+        Example().Matches(File.ReadAllText($"{root ?? Repository.Root}/{page}")).Select(match => match.Groups[1].Value);
 
     /// <summary>The shell block with this command.</summary>
     public static string Commands(string page, string command) =>

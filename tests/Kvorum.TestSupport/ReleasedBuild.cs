@@ -32,6 +32,19 @@ public static class ReleasedBuild
             .Groups[1].Value,
         provider: null);
 
+    /// <summary>These files and folders of a release. Skips the test in a clone without it.</summary>
+    public static async Task<TemporaryDirectory> CheckOutAsync(string release, params string[] paths)
+    {
+        var commit = CommitOf(release);
+        Assert.SkipUnless(
+            (await Tool.TryRunAsync(Wait.Usual, "git", ["cat-file", "-e", commit])).Code == 0,
+            $"This clone lacks commit {commit}.");
+        var directory = new TemporaryDirectory();
+        await Tool.RunAsync(
+            "sh", Repository.Root, ["-c", "git archive \"$@\" | tar -x -C \"$0\"", directory.Path, commit, .. paths]);
+        return directory;
+    }
+
     /// <summary>The last release's program, beside its libraries. Skips the test in a clone without it.</summary>
     public static async Task<string> ProgramAsync(string? clone = null)
     {

@@ -30,17 +30,8 @@ internal static class Chart
     }
 
     /// <summary>A directory with the folder deploy of a release. Skips the test in a clone without it.</summary>
-    public static async Task<TemporaryDirectory> CheckOutAsync(string release)
-    {
-        var commit = ReleasedBuild.CommitOf(release);
-        Assert.SkipUnless(
-            (await Tool.TryRunAsync(Wait.Usual, "git", ["cat-file", "-e", commit])).Code == 0,
-            $"This clone lacks commit {commit}.");
-        var directory = new TemporaryDirectory();
-        await Tool.RunAsync(
-            "sh", Repository.Root, "-c", $"git archive {commit} deploy | tar -x -C \"$0\"", directory.Path);
-        return directory;
-    }
+    public static Task<TemporaryDirectory> CheckOutAsync(string release) =>
+        ReleasedBuild.CheckOutAsync(release, "deploy");
 
     /// <summary>The chart "shop", which depends on a chart under each of these names.</summary>
     public static async Task<TemporaryDirectory> ParentAsync(string chart, params string[] aliases)
