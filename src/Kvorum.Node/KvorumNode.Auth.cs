@@ -45,7 +45,7 @@ public sealed partial class KvorumNode
         CancellationToken cancel)
     {
         var start = _time.GetTimestamp();
-        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+        await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
         await WaitForAsync(status => _recovery.Machine.ClusterVersion >= version || Versions.Required < version
             || status.Role is NodeRole.Stopped || _time.GetElapsedTime(start) > timeout / 2)
             .WaitAsync(cancel).ConfigureAwait(false);
@@ -54,13 +54,4 @@ public sealed partial class KvorumNode
         return await ProposeAsync(command, timeline, timeout - _time.GetElapsedTime(start), cancel)
             .ConfigureAwait(false);
     }
-
-    /// <summary>
-    /// Whether the keys and values in a retried command's result may be read from the store again, when the client
-    /// session did not cache them. A retry is not executed again, so it skips the usual permission check. This method
-    /// therefore checks the sender's permissions.
-    /// </summary>
-    private bool MayRereadRows(Command command) =>
-        command is not { Session: not null, Identity: { IsTrusted: false } sender } || !CommandCost.NeedsView(command)
-        || Auth.FindUser(sender.User)?.Permits(command) == true;
 }

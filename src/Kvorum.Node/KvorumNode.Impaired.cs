@@ -11,19 +11,6 @@ public sealed partial class KvorumNode
     private readonly ImpairmentDetector _detector;
     private readonly RenewalRelay _relay;
 
-    private bool CanRelay => _recovery.Machine.ClusterVersion >= ClusterVersion.Unattended;
-
-    private Task<CommandResult>? TryRelay(Command command, TimeSpan timeout, CancellationToken cancel)
-    {
-        if (!_detector.IsLagging || command is not LeaseRenew renewal || !CanRelay)
-        {
-            return null;
-        }
-
-        var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp(), IsShort(timeout));
-        return _relay.TryAdd(renewal, pending, isProposed: false) ? Cancellable.WaitAsync(pending, cancel) : null;
-    }
-
     private void OnRenewalFrame(ulong peer, RenewalFrame frame)
     {
         if (frame.Command is not { } renewal)
@@ -46,7 +33,7 @@ public sealed partial class KvorumNode
     {
         try
         {
-            var pending = _proposals.Submit(command, DeadlineTick(timeout));
+            var pending = _proposals.Submit(command, _deadlines.TickOf(timeout));
             _replicaWorker.Wake();
             return pending.Task;
         }

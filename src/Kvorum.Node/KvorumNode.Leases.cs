@@ -28,7 +28,7 @@ public sealed partial class KvorumNode
 
         if (consistency is Consistency.Linearizable)
         {
-            await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+            await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
         }
         else if (IsOutdated)
         {
@@ -41,27 +41,27 @@ public sealed partial class KvorumNode
 
     public async Task<IReadOnlyList<Alarm>> AlarmsAsync(TimeSpan timeout, CancellationToken cancel)
     {
-        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+        await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
         return _recovery.Machine.Alarms;
     }
 
     public async Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel)
     {
-        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+        await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
         var lease = await AskApplierAsync(machine => machine.FindLease(id, withKeys), cancel).ConfigureAwait(false);
         return lease is null ? null : new LeaseStatus(id, lease.TtlSeconds, _leases.SecondsLeft(id), lease.Keys);
     }
 
     public async Task<IReadOnlyList<long>> LeasesAsync(TimeSpan timeout, CancellationToken cancel)
     {
-        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+        await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
         return await AskApplierAsync(machine => machine.LeaseIds(), cancel).ConfigureAwait(false);
     }
 
     public async Task<IReadOnlyList<long>> LeasesOfAsync(
         string user, int limit, TimeSpan timeout, CancellationToken cancel)
     {
-        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+        await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
         return await AskApplierAsync(machine => machine.LeaseIdsOf(user, limit), cancel).ConfigureAwait(false);
     }
 
@@ -77,7 +77,7 @@ public sealed partial class KvorumNode
 
     public async Task<NodeCapture> CaptureAsync(CancellationToken cancel)
     {
-        var running = _running ?? throw new NoLeaderException(); // The log is being repaired.
+        var running = _parts.Running ?? throw new NoLeaderException(); // The log is being repaired.
         if (IsOutdated && !_restart.NeedsReadIndex)
         {
             // Wait for the log replay after a restart, which needs no leader.
@@ -143,12 +143,8 @@ public sealed partial class KvorumNode
     {
         _leases.OnChanged(change);
         _checkpoints.OnChanged(change);
-        _running?.Applier.Renewals.OnChanged(change);
+        _parts.Running?.Applier.Renewals.OnChanged(change);
     });
-
-    /// <summary>Completes when this node has applied every entry that was committed before the call.</summary>
-    private Task<RangeResult> ConfirmAsync(TimeSpan timeout, CancellationToken cancel) =>
-        ReadAsync(PendingRead.Confirmation(DeadlineTick(timeout), IsShort(timeout)), cancel);
 
     /// <summary>Opens a view of the state, or throws if the CORRUPT alarm is raised.</summary>
     private IEngineView OpenCheckedView()
@@ -163,29 +159,5 @@ public sealed partial class KvorumNode
 
     /// <summary>Runs a query of the state machine on the applier's thread, which owns it.</summary>
     internal Task<T> AskApplierAsync<T>(Func<KvMachine, T> question, CancellationToken cancel) =>
-        AskApplierAsync(new ApplierQuery<T>(question), cancel);
-
-    private Task<T> AskApplierAsync<T>(ApplierQuery<T> pending, CancellationToken cancel)
-    {
-        if (_running is not { } running)
-        {
-            return Task.FromException<T>(new NoLeaderException()); // The log is being repaired.
-        }
-
-        running.Applier.Ask(pending);
-        _applierWorker.Wake();
-        return pending.Task.WaitAsync(cancel);
-    }
-
-    private Task<RangeResult> ReadAsync(PendingRead pending, CancellationToken cancel)
-    {
-        if (_detector.Refusal(isWrite: false, pending.DeadlineTick - (_running?.Replica.Now ?? 0)) is { } refusal)
-        {
-            return Task.FromException<RangeResult>(refusal);
-        }
-
-        _inbox.Add(pending);
-        _replicaWorker.Wake(Handoff.AfterCallers);
-        return Cancellable.WaitAsync(pending, cancel);
-    }
+        _queries.AskApplierAsync(new ApplierQuery<T>(question), cancel);
 }

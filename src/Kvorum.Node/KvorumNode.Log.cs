@@ -41,5 +41,5 @@ public sealed partial class KvorumNode
     public ulong? TermAt(ulong index) => ReadWal(index, bytesMax: 1) is [var entry, ..] ? entry.Term.Value : null;
 
     private IReadOnlyList<LogEntry> ReadWal(ulong from, int bytesMax) =>
-        _running is null ? [] : _recovery.Wal.Read(NodeRecovery.Group, new LogIndex(from), bytesMax);
+        _parts.Running is null ? [] : _recovery.Wal.Read(NodeRecovery.Group, new LogIndex(from), bytesMax);
 }

@@ -2,9 +2,12 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>Validates a command, passes it to <see cref="Admission"/>, and queues it once it is admitted.</summary>
+/// <summary>Validates a command, and passes it to <see cref="Admission"/>.</summary>
 public sealed partial class KvorumNode
 {
+    private readonly ProposalSubmitter _submitter;
+    private readonly TrimRequest _trim = new();
+
     internal Admission Admission { get; }
 
     internal MemoryArbiter MemoryArbiter { get; }
@@ -33,7 +36,8 @@ public sealed partial class KvorumNode
             command = command with { Identity = null };
         }
 
-        if (TryRelay(command, timeout, cancel) is { } relayed)
+        if (_detector.IsLagging && command is LeaseRenew renewal
+            && _submitter.TryRelay(renewal, timeout, cancel) is { } relayed)
         {
             return relayed;
         }
@@ -82,18 +86,4 @@ public sealed partial class KvorumNode
                 (ClusterVersion.Authentication, "Authentication"),
             _ => null,
         };
-
-    private Task<CommandResult> SubmitAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
-    {
-        var pending = _proposals.Submit(
-            command, DeadlineTick(timeout), _time.GetTimestamp(), MayRereadRows(command), timeline, IsShort(timeout));
-        if (command is LeaseRenew renewal && CanRelay && _status.Current.Role is not NodeRole.Leader)
-        {
-            pending.IsRelayed = _relay.TryAdd(renewal, pending, isProposed: true);
-        }
-
-        _replicaWorker.Wake(Handoff.AfterCallers);
-        return Cancellable.WaitAsync(pending, cancel);
-    }
 }

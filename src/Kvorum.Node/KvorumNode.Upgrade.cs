@@ -14,7 +14,7 @@ public sealed partial class KvorumNode
     {
         var start = _time.GetTimestamp();
         var version = _options.SupportedVersion;
-        await ConfirmAsync(timeout, cancel).ConfigureAwait(false); // Catch up, so that the membership is current.
+        await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false); // The membership must be current.
         if (Status.ClusterVersion < version && BeginFinalizing() is { } obstacles)
         {
             throw new ClusterVersionException($"Cannot finalize cluster version {version}. {obstacles}");
@@ -53,7 +53,8 @@ public sealed partial class KvorumNode
 
     private void TurnFence()
     {
-        if (_running is { } running && _fence.Turn(running.Raft, _ledger.Reachable, running.Replica.Now) is { } command)
+        if (_parts.Running is { } running
+            && _fence.Turn(running.Raft, _ledger.Reachable, running.Replica.Now) is { } command)
         {
             _proposals.Add(command);
         }

@@ -88,6 +88,7 @@ public sealed partial class KvorumNode
         _space = LogSpace.Of(options);
         _syncs = new SyncLatencyTracker(time);
         _clock = new TickClock(time, options.TickInterval);
+        _deadlines = new Deadlines(options, _clock, _parts);
         var names = new NodeNames(options.Node, options.Name, options.Initial);
         _ledger = new PeerIncarnationStore(recovery.Directory, newIncarnation, names, logger, Post)
         {
@@ -101,17 +102,18 @@ public sealed partial class KvorumNode
         _detector = new ImpairmentDetector(options, logger);
         _fitness = new PeerFitnessTable(time, options);
         _status = new StatusPublisher(options, _ledger, _fence, _fitness, recovery, _space, _detector, MemoryArbiter);
-        Admission = new Admission(
-            options, new ProposalGate(recovery.Machine, _readable, options), executor, time, _status, Metrics,
-            _space, DeadlineTick, ConfirmAsync, AskApplierAsync, SubmitAsync);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker runs its callback whenever it is woken. Guarded wraps the callback so that any exception from it
         // stops the whole node.
         _replicaWorker = executor.Attach($"{options.Name} replica", Guarded(ReplicaTurn), options.TickInterval);
-        _writerWorker = executor.Attach($"{options.Name} log", Guarded(() => _running?.Log.Writer.Turn()));
+        _writerWorker = executor.Attach($"{options.Name} log", Guarded(() => _parts.Running?.Log.Writer.Turn()));
         _applierWorker = executor.Attach($"{options.Name} apply", Guarded(ApplierTurn));
-        _snapshotWorker = executor.Attach($"{options.Name} snapshot", Guarded(() => _running?.Log.Snapshots.Turn()));
+        _snapshotWorker = executor.Attach(
+            $"{options.Name} snapshot", Guarded(() => _parts.Running?.Log.Snapshots.Turn()));
+        _queries = new ReplicaQueries(_parts, _deadlines, _detector, _inbox, _replicaWorker, _applierWorker);
+        _submitter = new(recovery.Machine, _proposals, _relay, _status, _deadlines, time, _replicaWorker);
+        Admission = NewAdmission();
         _watches = new WatchHub(
             recovery.Machine.Engine, _readable, options.WatchRecentEventsMax, options.Memory.WatchBytes)
         {
@@ -141,11 +143,12 @@ public sealed partial class KvorumNode
         else
         {
             _auth.Inspect(_recovery.Broken, isIncomplete: !_recovery.Directory.Identity.MayVote);
-            _repair = new PeerLogRepair(
+            var repair = new PeerLogRepair(
                 _recovery, _options, _inbox, _transport, _ledger, _proposals, _reads, _admin, _clock, _logger);
-            _repair.PublishPeers();
-            _status.UpdateMending(_repair.Reason, _ledger.Found);
-            _events?.Mending(_repair.Reason, _ledger.Found);
+            _parts.BeginRepair(repair);
+            repair.PublishPeers();
+            _status.UpdateMending(repair.Reason, _ledger.Found);
+            _events?.Mending(repair.Reason, _ledger.Found);
         }
 
         _isStarted = true;
@@ -163,7 +166,7 @@ public sealed partial class KvorumNode
         var shown = appliedFile.Load(_recovery.State);
         var state = _recovery.State with { Committed = shown?.Index ?? default };
         var machine = _recovery.Machine;
-        var now = _repair?.Now ?? 0;
+        var now = _parts.Repair?.Now ?? 0;
         var applied = machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start;
         var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
         _auth.Inspect(state, IsIncomplete(raft));
@@ -217,11 +220,14 @@ public sealed partial class KvorumNode
             state.HardState.Term.Value, state.LogStart.ToString(), raft.LastEntry.ToString(), state.Applied.Value);
         _options.Observer?.Started(raft, _recovery.Machine, state);
         _events?.Started(raft);
-        _running = new(replica, raft, log, applier, new StateFiles(_recovery, log, replica, _applierWorker));
-        _repair = null;
+        _parts.Run(new(replica, raft, log, applier, new StateFiles(_recovery, log, replica, _applierWorker)));
         PrepareSegment();
         replica.Publish();
     }
+
+    private Admission NewAdmission() => new(
+        _options, new ProposalGate(_recovery.Machine, _readable, _options, _trim), _executor, _time, _status, Metrics,
+        _space, _deadlines, _queries, _submitter);
 
     private Applier NewApplier(EntryId applied, Membership members, AppliedFile appliedFile) => new(
         _recovery.Machine, _watches, () => _watchWorker.Wake(Handoff.AfterTurn), applied,
@@ -235,14 +241,14 @@ public sealed partial class KvorumNode
         AppliedFile = appliedFile,
         Options = _options,
         Marks = Marks,
-        IsStateCaptured = () => _running?.Log.Snapshots.HoldsState == true,
+        IsStateCaptured = () => _parts.Running?.Log.Snapshots.HoldsState == true,
         Observer = _options.Observer,
     };
 
     private Replica NewReplica(RaftNode raft, ReplicaLog log, Applier applier, long now) => new(
-        _options, raft, _time, _clock, now, _repair?.AnnouncedIncarnation ?? _ledger.Identity.Incarnation, log,
+        _options, raft, _time, _clock, now, _parts.Repair?.AnnouncedIncarnation ?? _ledger.Identity.Incarnation, log,
         new ReplicaState(_recovery.Machine, applier, _applierWorker, _leases, _checkpoints, MemoryArbiter),
-        new ReplicaRequests(_inbox, _proposals, Admission.Gate, _reads, _admin, _relay),
+        new ReplicaRequests(_inbox, _proposals, _trim, _reads, _admin, _relay),
         new ReplicaPeers(_transport, _ledger, _fitness, _fence),
         new ReplicaDiagnostics(_logger, Metrics, _status, _detector, _recorder, _events));
 

@@ -41,6 +41,9 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
     private readonly IWorker _snapshotWorker;
     private readonly TimeProvider _time;
     private readonly TickClock _clock;
+    private readonly CurrentParts _parts = new();
+    private readonly Deadlines _deadlines;
+    private readonly ReplicaQueries _queries;
     private readonly RaftOptions _raftOptions;
     private readonly StatusPublisher _status;
     private readonly LeaseExpiryTracker _leases;
@@ -52,8 +55,6 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly long _ticksPerSecond;
     private volatile bool _isStarted;
-    private volatile PeerLogRepair? _repair;
-    private volatile RunningParts? _running;
     private Exception? _failure;
     private int _isStopping;
 
@@ -84,7 +85,7 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
     internal SyncLatencyTracker Syncs => _syncs;
 
     /// <summary>Null during a log repair.</summary>
-    internal StateFiles? Files => _running?.Files;
+    internal StateFiles? Files => _parts.Running?.Files;
 
     StateFiles? INode.Files => Files;
 
@@ -95,7 +96,9 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
             return IsOutdated ? ReadOnceCurrentAsync() : Task.FromResult(ReadLocally(query));
         }
 
-        return ReadAsync(new PendingRead(query, DeadlineTick(timeout), _time.GetTimestamp(), IsShort(timeout)), cancel);
+        var pending = new PendingRead(
+            query, _deadlines.TickOf(timeout), _time.GetTimestamp(), _deadlines.IsShort(timeout));
+        return _queries.ReadAsync(pending, cancel);
 
         async Task<RangeResult> ReadOnceCurrentAsync()
         {
@@ -110,7 +113,7 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
     /// </summary>
     public Task TakeSnapshotAsync(CancellationToken cancel)
     {
-        if (_running is not { } running)
+        if (_parts.Running is not { } running)
         {
             return Task.FromException(new NoLeaderException());
         }
@@ -122,12 +125,12 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
 
     public Task<MemberChangePlan> ChangeMembersAsync(
         MemberChange change, bool isDryRun, TimeSpan timeout, CancellationToken cancel) =>
-        Ask(new PendingAdmin(change.ToRaft(), isDryRun, null, DeadlineTick(timeout)), cancel);
+        Ask(new PendingAdmin(change.ToRaft(), isDryRun, null, _deadlines.TickOf(timeout)), cancel);
 
     public Task TransferLeadershipAsync(ulong? to, TimeSpan timeout, CancellationToken cancel)
     {
         NodeId? target = to is { } node ? new NodeId(node) : null;
-        return Ask(new PendingAdmin(null, isDryRun: false, target, DeadlineTick(timeout)), cancel);
+        return Ask(new PendingAdmin(null, isDryRun: false, target, _deadlines.TickOf(timeout)), cancel);
     }
 
     /// <summary>Makes the election timer expire immediately. This has no effect on a leader.</summary>
@@ -263,13 +266,13 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
 
     private void PrepareSegment()
     {
-        _running?.Log.Snapshots.PrepareSegment();
+        _parts.Running?.Log.Snapshots.PrepareSegment();
         _snapshotWorker.Wake();
     }
 
     private void Install(SnapshotDescriptor snapshot)
     {
-        _running?.Applier.Install(snapshot);
+        _parts.Running?.Applier.Install(snapshot);
         _applierWorker.Wake();
     }
 
@@ -283,17 +286,17 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
         }
 
         TurnFence();
-        if (_repair is { } repair)
+        if (_parts.Repair is { } repair)
         {
             TurnRepair(repair);
         }
-        else if (_running is { } running && (running.Replica.Turn() || _admin.HasSettled))
+        else if (_parts.Running is { } running && (running.Replica.Turn() || _admin.HasSettled))
         {
             running.Replica.Publish();
         }
 
         _admin.DeliverResults();
-        Admission.OnTurn(_running?.Replica.Now ?? _repair?.Now ?? 0);
+        Admission.OnTurn(_parts.Now);
     }
 
     private void TurnRepair(PeerLogRepair repair)
@@ -310,7 +313,7 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
 
     private void ApplierTurn()
     {
-        if (_running?.Applier.Turn() == true)
+        if (_parts.Running?.Applier.Turn() == true)
         {
             _applierWorker.Wake();
         }
@@ -322,11 +325,6 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
         _replicaWorker.Wake();
         return Cancellable.WaitAsync(request, cancel);
     }
-
-    private bool IsShort(TimeSpan timeout) => timeout < _options.FairTimeoutMin;
-
-    private long DeadlineTick(TimeSpan timeout) =>
-        (_running?.Replica.Now ?? _repair?.Now ?? 0) + _clock.Due + 1 + _options.TicksOf(timeout);
 
     private async Task TransferBeforeStopAsync(TimeSpan max)
     {
@@ -424,12 +422,12 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
         _snapshotWorker.Stop();
         FailWaiters(_failure is null ? StopRequested : NodeFailed);
         _readable.Close();
-        _running?.Log.Snapshots.Close();
+        _parts.Running?.Log.Snapshots.Close();
         try
         {
             using (_recovery)
             {
-                if (_failure is null && _running is { } running)
+                if (_failure is null && _parts.Running is { } running)
                 {
                     running.Applier.SaveApplied(running.Raft.LastEntry);
                 }
@@ -477,9 +475,9 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
             _proposals.FailAll(reason);
             _relay.FailAll(reason);
             _reads.FailAll(stopped);
-            _running?.Applier.FailQueries(stopped);
+            _parts.Running?.Applier.FailQueries(stopped);
             _admin.FailAll(reason);
-            _running?.Log.Compactor.Stop(stopped);
+            _parts.Running?.Log.Compactor.Stop(stopped);
         }
     }
 

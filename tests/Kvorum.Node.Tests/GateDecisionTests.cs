@@ -60,7 +60,7 @@ public sealed class GateDecisionTests
 
         string Decide(bool hasPreview)
         {
-            var gate = new ProposalGate(machine, new ReadableEngine(engine), OptionsFor(state));
+            var gate = new ProposalGate(machine, new ReadableEngine(engine), OptionsFor(state), new TrimRequest());
             var cost = gate.CostOf(command);
             var decision = gate.Decide(command, cost, hasPreview ? gate.Preview(command, cost) : null);
             return decision.Action is GateAction.Refuse ? $"{decision.Refusal.Status}" : $"{decision.Action}";

@@ -8,13 +8,9 @@ namespace Kvorum.Node;
 /// in flight. It is then proposed, delayed or refused, as <see cref="ProposalGate.Decide"/> determines. Thread-safe.
 /// The simulator runs this code, so every wait must resume on the executor or on a timer.
 /// </summary>
-/// <param name="catchUp">Completes once this node has applied every entry that was committed before the call.</param>
 internal sealed class Admission(
     NodeOptions options, ProposalGate gate, IExecutor executor, TimeProvider time, StatusPublisher status,
-    NodeMetrics metrics, LogSpace space, Func<TimeSpan, long> deadlineTick,
-    Func<TimeSpan, CancellationToken, Task> catchUp,
-    Func<ApplierQuery<CommandPreview>, CancellationToken, Task<CommandPreview>> askApplier,
-    Func<Command, ProposalTimeline?, TimeSpan, CancellationToken, Task<CommandResult>> submit)
+    NodeMetrics metrics, LogSpace space, Deadlines deadlines, ReplicaQueries queries, ProposalSubmitter submitter)
 {
     private readonly LogWindow _window = new(options, executor);
     private volatile string? _stopReason;
@@ -70,7 +66,7 @@ internal sealed class Admission(
         var start = time.GetTimestamp();
         try
         {
-            await catchUp(timeout, cancel).ConfigureAwait(false);
+            await queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
         }
         catch (ReadTimeoutException)
         {
@@ -86,7 +82,7 @@ internal sealed class Admission(
     {
         var user = LogWindow.UserOf(command);
         var queue = command is LeaseRenew ? RenewalQueueOf(user) : user;
-        var slot = _window.Enter(queue, bytes, deadlineTick(timeout / 4 * 3));
+        var slot = _window.Enter(queue, bytes, deadlines.TickOf(timeout / 4 * 3));
         var lastIndex = 0UL;
         try
         {
@@ -136,7 +132,7 @@ internal sealed class Admission(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         var start = time.GetTimestamp();
-        await catchUp(timeout, cancel).ConfigureAwait(false);
+        await queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
         var cost = gate.CostOf(command);
         for (var hasWaited = false; _stopReason is null; hasWaited = true)
         {
@@ -146,7 +142,8 @@ internal sealed class Admission(
             if (decision.Action is GateAction.Preview)
             {
                 var query = new ApplierQuery<CommandPreview>(_ => gate.Preview(command, cost), executor);
-                decision = gate.Decide(command, cost, await askApplier(query, cancel).ConfigureAwait(false));
+                var preview = await queries.AskApplierAsync(query, cancel).ConfigureAwait(false);
+                decision = gate.Decide(command, cost, preview);
             }
 
             var left = timeout - time.GetElapsedTime(start);
@@ -155,7 +152,7 @@ internal sealed class Admission(
                 case GateAction.Admit:
                     return await SubmitAsync(command, cost, timeline, left, cancel).ConfigureAwait(false);
                 case GateAction.AdmitRetry:
-                    return await submit(command, timeline, left, cancel).ConfigureAwait(false);
+                    return await submitter.SubmitAsync(command, timeline, left, cancel).ConfigureAwait(false);
                 case GateAction.Refuse:
                     options.Observer?.WriteRefused(decision.Refusal.Status);
                     return decision.Refusal;
@@ -168,7 +165,7 @@ internal sealed class Admission(
 
             if (left <= timeout / 4)
             {
-                metrics.CountFailedProposal(timeout < options.FairTimeoutMin);
+                metrics.CountFailedProposal(deadlines.IsShort(timeout));
                 throw Overload(LoadResource.State, "the memory for the state and results");
             }
 
@@ -195,7 +192,7 @@ internal sealed class Admission(
         var result = default(Task<CommandResult>);
         try
         {
-            result = submit(command, timeline, timeout, cancel);
+            result = submitter.SubmitAsync(command, timeline, timeout, cancel);
             return result;
         }
         finally

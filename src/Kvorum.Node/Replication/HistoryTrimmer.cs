@@ -11,7 +11,7 @@ namespace Kvorum.Node;
 /// <remarks>
 /// When the data exceeds 30/32 of the limit, it is trimmed to 29/32. Watchers and paginated reads may need recent
 /// history, so recent history is dropped only when the data exceeds 31/32 of the limit, or when a write is waiting for
-/// space at the <see cref="ProposalGate"/>.
+/// space (<see cref="TrimRequest"/>).
 /// </remarks>
 internal sealed class HistoryTrimmer(
     NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
@@ -70,7 +70,7 @@ internal sealed class HistoryTrimmer(
 
     public void OnTick(long now, RaftNode raft)
     {
-        _wantedBytes = _found is null ? requests.Gate.TakeWantedBytes() : _wantedBytes;
+        _wantedBytes = _found is null ? requests.Trim.Take() : _wantedBytes;
         _packsUntil = _wantedBytes < long.MaxValue ? now + _second : _packsUntil;
         var engineBytesMax = state.Memory.ForEngine(raft);
         if (state.Applier.IsShortOfMemory || now < _packsUntil || _engine.BytesUsed > engineBytesMax)

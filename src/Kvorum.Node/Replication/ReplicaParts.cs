@@ -15,7 +15,7 @@ internal sealed record ReplicaState(
 /// The parts of a replica that queue its inputs, and that track the requests still waiting for a result.
 /// </summary>
 internal sealed record ReplicaRequests(
-    ReplicaInbox Inbox, Proposals Proposals, ProposalGate Gate, ReadCoordinator Reads, AdminCoordinator Admin,
+    ReplicaInbox Inbox, Proposals Proposals, TrimRequest Trim, ReadCoordinator Reads, AdminCoordinator Admin,
     RenewalRelay Relay);
 
 /// <summary>The connections to the peers, and what is known about each peer.</summary>

@@ -6,7 +6,7 @@ namespace Kvorum.Node;
 /// Decides whether a command is proposed, waits or is refused, and reserves memory for it and its response. A committed
 /// entry must be applied, so this is the last place to refuse one. Thread-safe.
 /// </summary>
-internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, NodeOptions options)
+internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, NodeOptions options, TrimRequest trim)
 {
     /// <summary>
     /// Memory is reserved for a command only if it grows the store, or has a response, of at least this many bytes.
@@ -43,7 +43,6 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
     private long _responseBytes;
     private long _tombstoneBytes;
-    private long _wantedBytes = long.MaxValue;
 
     /// <summary>
     /// Whether a delete must be checked against the available memory. A delete adds one tombstone per key, which can
@@ -173,19 +172,6 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         }
     }
 
-    /// <summary>
-    /// Returns the size to which compaction must shrink the data so that the waiting writes fit, and resets that value.
-    /// </summary>
-    public long TakeWantedBytes()
-    {
-        lock (_lock)
-        {
-            var bytes = _wantedBytes;
-            _wantedBytes = long.MaxValue;
-            return bytes;
-        }
-    }
-
     private static bool IsGrant(Command command) => command is LeaseGrant || Put.HasTtl(command);
 
     private GateDecision DecideOnGrowth(Command command, in CommandCost cost)
@@ -295,11 +281,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
             return Refuse(refusal);
         }
 
-        lock (_lock)
-        {
-            _wantedBytes = Math.Min(_wantedBytes, dataBytes);
-            return new(GateAction.Wait);
-        }
+        trim.Ask(dataBytes);
+        return new(GateAction.Wait);
     }
 
     private bool TryReserve(string account, in CommandCost cost, long space)
@@ -320,7 +303,7 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
             {
                 // This large command may have requested a compaction to make room for itself. It fits now, so cancel
                 // the request. Other commands that are still waiting will request a compaction again.
-                _wantedBytes = long.MaxValue;
+                trim.Cancel();
             }
 
             if (cost.GrowthBytes > 0)
