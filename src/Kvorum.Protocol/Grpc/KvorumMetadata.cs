@@ -43,7 +43,7 @@ public static class KvorumMetadata
     /// <see cref="Migrated"/>.
     /// </summary>
     /// <remarks>
-    /// Its value is "2" if the client sends <see cref="SkipCount"/> with every page of a scan, and "1" otherwise.
+    /// The client sends the value "2", because nodes up to 0.9 send smaller pages for "1". Later nodes ignore it.
     /// </remarks>
     public const string Hints = "kvorum-hints";
 

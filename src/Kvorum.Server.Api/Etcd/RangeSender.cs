@@ -45,22 +45,15 @@ internal sealed class RangeSender(
     private const byte RangeResponseTag = 0x0A;
 
     /// <summary>
-    /// The page size for clients of releases up to 0.3. As in release 0.2, it scales with the node's memory, so that
-    /// clients with little memory still get small pages from a small node.
-    /// </summary>
-    private static readonly long OldClientPageBytesMax =
-        Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12, ScanPageBytesMax, PageBytesMax);
-
-    /// <summary>
     /// Sends the range as one message. If it does not fit, a query with a limit gets a shorter page, and a query
     /// without one fails.
     /// </summary>
     public async Task SendWholeAsync(V3.ResponseHeader header)
     {
         // Send an etcd client every row that it asks for. Limit the message size only for Kvorum's own clients, which
-        // can fetch the rest after a short page. They are recognized by the KvorumMetadata.Hints header.
-        var size = call.Metadata(KvorumMetadata.Hints) is { } hints
-            ? new Size(query.KeysOnly, PageBytesOf(hints), RangeQuery.LimitMax, RangeQuery.AnswerBytesMax)
+        // can fetch the rest after a short page.
+        var size = call.IsKvorumClient
+            ? new Size(query.KeysOnly, PageBytesOf(query), RangeQuery.LimitMax, RangeQuery.AnswerBytesMax)
             : new Size(query.KeysOnly, MessageBytesMax);
         (var end, size) = await MeasureAsync(reader.Start, size).ConfigureAwait(false);
         if (!end.IsDone && query.Limit <= 0)
@@ -92,16 +85,11 @@ internal sealed class RangeSender(
         }
     }
 
-    /// <summary>Chooses the size limit of a response to one of Kvorum's clients.</summary>
-    /// <param name="hints">
-    /// The value of the <c>KvorumMetadata.Hints</c> header. Clients up to version 0.3 send "1". Those clients do not
-    /// flag the first page of a scan, so that request is recognized by its limit of 1,000 rows.
-    /// </param>
-    private long PageBytesOf(string hints) => (hints, query) switch
+    /// <summary>Chooses the size limit of a response to Kvorum's client.</summary>
+    private static long PageBytesOf(RangeQuery query) => query switch
     {
-        (_, { SkipsCount: true }) or ("1", { Limit: 1_000 }) => ScanPageBytesMax,
-        ("1", { Limit: > 0 }) => OldClientPageBytesMax,
-        (_, { Limit: > 0 }) => PageBytesMax,
+        { SkipsCount: true } => ScanPageBytesMax,
+        { Limit: > 0 } => PageBytesMax,
         _ => MessageBytesMax,
     };
 

@@ -80,13 +80,12 @@ public sealed class EtcdRangeStreamTests
 
         Assert.Equal((66, false, 66), Shape(await etcd.RangeAsync(all)));
         Assert.Equal((66, false, 66), Shape(await etcd.RangeAsync(limited)));
-        Assert.Equal((63, true, 66), Shape(await etcd.RangeAsync(limited, (KvorumMetadata.Hints, "1"))));
+        Assert.Equal((63, true, 66), Shape(await etcd.RangeAsync(limited, (KvorumMetadata.Hints, "2"))));
         var (page, uncounted) = (new RangeRequest(all) { Limit = 1_000 }, (KvorumMetadata.SkipCount, "true"));
         Assert.Equal((66, false, 66), Shape(await etcd.RangeAsync(page, uncounted)));
-        Assert.Equal((15, true, 66), Shape(await etcd.RangeAsync(page, (KvorumMetadata.Hints, "1"))));
         Assert.Equal((63, true, 66), Shape(await etcd.RangeAsync(page, (KvorumMetadata.Hints, "2"))));
         Assert.Equal((15, true, 15), Shape(await etcd.RangeAsync(limited, (KvorumMetadata.Hints, "2"), uncounted)));
-        var refused = await FailureOfAsync(etcd.RangeAsync(all, (KvorumMetadata.Hints, "1")));
+        var refused = await FailureOfAsync(etcd.RangeAsync(all, (KvorumMetadata.Hints, "2")));
         Assert.Equal(GrpcStatusCode.ResourceExhausted, refused.Code);
 
         static (int, bool, long) Shape(RangeResponse response) => (response.Kvs.Count, response.More, response.Count);
