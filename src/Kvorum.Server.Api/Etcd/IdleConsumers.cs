@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Text;
-using System.Threading.Channels;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
@@ -49,44 +48,35 @@ internal sealed class IdleConsumers(ServerContext context)
     }
 
     /// <summary>Adds a consumer to the queue's shared watch, and creates that watch if necessary.</summary>
-    /// <param name="work">
-    /// The stream's work channel. The consumer is written to it when it is woken; if the watch fails, the channel is
-    /// completed with the error.
-    /// </param>
     /// <returns>An action that ends the wait. It must be called even if the consumer was woken.</returns>
-    public Action Join(GrpcCall call, QueueKeys keys, StreamWatcher consumer, ChannelWriter<object> work)
+    public Action Join(GrpcCall call, QueueKeys keys, IdleConsumer consumer)
     {
         var name = (call.Caller.User?.Name, keys.Items);
-        var own = consumer.Watcher;
+        var own = consumer.Watcher.Watcher;
         var from = own.Options.StartRevision > 0 ? own.Options.StartRevision : own.MadeAtRevision + 1;
         while (true)
         {
             var watch = _watches.GetOrAdd(name, _ => new SharedWatch(
                 keys, Math.Min(from, own.MadeAtRevision + 1), context.Time,
                 closed => _watches.TryRemove(KeyValuePair.Create(name, closed))));
-            if (watch.TryJoin(call, new Consumer(consumer, work), from) is { } leave)
+            if (watch.TryJoin(call, consumer, from) is { } leave)
             {
                 return leave;
             }
         }
     }
 
-    private sealed record Consumer(StreamWatcher Watcher, ChannelWriter<object> Work)
-    {
-        public void Wake() => Work.TryWrite(Watcher);
-    }
-
     /// <summary>One watch on a queue, open from the first consumer's arrival until no consumer waits.</summary>
     private sealed class SharedWatch(QueueKeys keys, long fromRevision, TimeProvider time, Action<SharedWatch> onClosed)
     {
         private readonly Lock _lock = new();
-        private readonly ConsumerWaitQueue<Consumer> _waiters = new(fromRevision, static consumer => consumer.Wake());
+        private readonly ConsumerWaitQueue<IdleConsumer> _waiters = new(fromRevision, static one => one.Wake());
         private Watcher? _watcher;
         private ITimer? _timer;
         private bool _isClosed;
 
         /// <returns>An action that ends the consumer's wait; null if this shared watch is already closed.</returns>
-        public Action? TryJoin(GrpcCall call, Consumer consumer, long from)
+        public Action? TryJoin(GrpcCall call, IdleConsumer consumer, long from)
         {
             lock (_lock)
             {
@@ -133,7 +123,7 @@ internal sealed class IdleConsumers(ServerContext context)
                 catch (Exception failure)
                 {
                     // Fail each consumer as if its own watcher had failed.
-                    Close(consumer => consumer.Work.TryComplete(failure));
+                    Close(consumer => consumer.Fail(failure));
                 }
 
                 if (_waiters.Waiting.Count == 0)
@@ -152,7 +142,7 @@ internal sealed class IdleConsumers(ServerContext context)
             }
         }
 
-        private void Close(Action<Consumer> notify)
+        private void Close(Action<IdleConsumer> notify)
         {
             _isClosed = true;
             _waiters.Waiting.ToList().ForEach(notify);
