@@ -15,6 +15,7 @@ public sealed class FuzzTests
     {
         ["archive-files"] = () => new ArchiveFileTarget(),
         ["archive-moments"] = () => new MomentTarget(),
+        ["command-transactions"] = () => new CommandTransactionTarget(),
         ["etcd-json"] = () => new EtcdJsonTarget(),
         ["etcd-requests"] = () => new EtcdRequestTarget(),
         ["etcd-restored-log"] = () => new RestoredLogTarget(),

@@ -1,90 +1,108 @@
+using System.Runtime.InteropServices;
+using System.Text;
 using System.Text.Json;
 using Kvorum.Client;
-using Kvorum.Commands.Keys;
+using Kvorum.Server;
+using Kvorum.Server.Rest;
 
 namespace Kvorum.Commands.Transactions;
 
 /// <summary>
-/// Parses a transaction in the JSON format of POST /v1/txn (docs/http-api.md). Unlike that route, it supports leases
-/// and does not support "append".
+/// Reads a transaction in the JSON format of POST /v1/txn with that route's <see cref="TxnJsonReader"/>, and reports
+/// its errors by line and column.
 /// </summary>
 internal static class TxnJson
 {
+    private static readonly JsonDocumentOptions Options =
+        new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true };
+
     /// <exception cref="UsageException">The input is invalid; the message gives the position.</exception>
     public static TxnPlan Read(byte[] json)
     {
-        var root = JsonValue.Parse(json).WithOnly("compare", "then", "else");
-        return new TxnPlan(
-            ListOf(root, "compare", ReadCondition), ListOf(root, "then", ReadStep), ListOf(root, "else", ReadStep));
+        using var document = Parse(json);
+        try
+        {
+            var txn = TxnJsonReader.ForCommand.Read(document.RootElement);
+            return new TxnPlan(
+                [.. txn.Compares.Select(ConditionOf)], [.. txn.Then.Select(StepOf)], [.. txn.Else.Select(StepOf)]);
+        }
+        catch (ProblemException e) when (e.Mismatch is { } mismatch)
+        {
+            // The document does not copy its input, so a value's text is a slice of it.
+            _ = json.AsSpan().Overlaps(JsonMarshal.GetRawUtf8Value(mismatch.Value), out var offset);
+            throw SyntaxError(json, offset, mismatch.Expected, Describe(mismatch));
+        }
     }
 
-    private static List<T> ListOf<T>(JsonValue root, string name, Func<JsonValue, T> read) => root.Find(name) switch
+    private static JsonDocument Parse(byte[] json)
     {
-        null => [],
-        { Kind: JsonTokenType.StartArray } list => [.. list.Items.Select(read)],
-        var other => throw other.SyntaxError($"an array for '{name}'"),
+        try
+        {
+            return JsonDocument.Parse(json, Options);
+        }
+        catch (JsonException e)
+        {
+            var lines = json.AsSpan();
+            for (var line = 0L; line < e.LineNumber; line++)
+            {
+                lines = lines[(lines.IndexOf((byte)'\n') + 1)..];
+            }
+
+            // The message ends with a zero-based line and column, which the error gives in its own form.
+            var offset = json.Length - lines.Length + (int)(e.BytePositionInLine ?? 0);
+            throw SyntaxError(json, offset, "JSON", e.Message.Split(" LineNumber:")[0].TrimEnd('.'));
+        }
+    }
+
+    private static string Describe(JsonMismatch mismatch) => mismatch switch
+    {
+        { Name: { } name } => $"'{name}'",
+        { Value.ValueKind: JsonValueKind.Object } => "an object",
+        { Value.ValueKind: JsonValueKind.Array } => "an array",
+        { Value.ValueKind: JsonValueKind.String } => $"'{mismatch.Value.GetRawText()[1..^1]}'",
+        _ => mismatch.Value.GetRawText(),
     };
 
-    private static Condition ReadCondition(JsonValue condition)
+    private static UsageException SyntaxError(byte[] json, int offset, string expected, string found) =>
+        TxnSyntax.SyntaxError(Encoding.UTF8.GetString(json.AsSpan(0, offset)), expected, found);
+
+    private static Condition ConditionOf(Kv.Compare compare)
     {
-        condition.WithOnly("key", "target", "operator", "value");
-        var key = KeyOf(condition.Required("key"));
-        var target = condition.Required("target");
-        var value = condition.Required("value");
-        var sign = condition.Required("operator");
-        var how = TxnSyntax.ComparisonOf(sign.ToText()) ?? throw sign.SyntaxError("=, !=, > or <");
-        return target.ToText() switch
+        var key = new Bytes(compare.Key);
+        var how = compare.Operator switch
         {
-            "createRevision" => Condition.CreateRevision(key, value.ToNumber(0), how),
-            "modRevision" => Condition.ModRevision(key, value.ToNumber(0), how),
-            "version" => Condition.Version(key, value.ToNumber(0), how),
-            "value" => Condition.Value(key, value.ToBytes(), how),
-            "lease" => Condition.Lease(key, LeaseOf(value), how),
-            _ => throw target.SyntaxError("createRevision, modRevision, version, value or lease"),
+            Kv.CompareOperator.Equal => Comparison.Equal,
+            Kv.CompareOperator.NotEqual => Comparison.NotEqual,
+            Kv.CompareOperator.Greater => Comparison.Greater,
+            _ => Comparison.Less,
+        };
+        return compare.Target switch
+        {
+            Kv.CompareTarget.Version => Condition.Version(key, compare.Number, how),
+            Kv.CompareTarget.CreateRevision => Condition.CreateRevision(key, compare.Number, how),
+            Kv.CompareTarget.ModRevision => Condition.ModRevision(key, compare.Number, how),
+            Kv.CompareTarget.Value => Condition.Value(key, new Bytes(compare.Value), how),
+            _ => Condition.Lease(key, compare.Number, how),
         };
     }
 
-    private static TxnStep ReadStep(JsonValue step)
+    private static TxnStep StepOf(Kv.TxnOperation operation) => operation switch
     {
-        step.WithOnly("put", "get", "delete");
-        if (step.Members is not [var (name, what)])
+        { Put: { } put } => new TxnStep(TxnStepKind.Put, new Bytes(put.Key), IsPrefix: false)
         {
-            throw step.SyntaxError("an object with one of put, get, delete");
-        }
-
-        if (name == "put")
+            Value = new Bytes(put.Value),
+            LeaseId = put.Lease,
+        },
+        { DeleteRange: { } delete } => StepOf(TxnStepKind.Delete, delete.Key, delete.RangeEnd),
+        { Range: { } get } => StepOf(TxnStepKind.Get, get.Key, get.RangeEnd) with
         {
-            what.WithOnly("key", "value", "lease");
-            return new TxnStep(TxnStepKind.Put, KeyOf(what.Required("key")), IsPrefix: false)
-            {
-                Value = what.Required("value").ToBytes(),
-                LeaseId = what.Find("lease") is { } lease ? LeaseOf(lease) : 0,
-            };
-        }
+            Limit = get.Limit > 0 ? get.Limit : null,
+            IsKeysOnly = get.KeysOnly,
+        },
+        _ => throw new System.Diagnostics.UnreachableException("The command's reader has no other operation."),
+    };
 
-        _ = name == "get" ? what.WithOnly("key", "prefix", "limit", "keysOnly") : what.WithOnly("key", "prefix");
-        var key = what.Find("key");
-        var prefix = what.Find("prefix");
-        if (key is null == prefix is null)
-        {
-            throw what.SyntaxError("either 'key' or 'prefix'");
-        }
-
-        return new TxnStep(
-            name == "get" ? TxnStepKind.Get : TxnStepKind.Delete,
-            prefix is not null ? prefix.ToBytes() : KeyOf(key!), // Exactly one of the two is set.
-            IsPrefix: prefix is not null)
-        {
-            Limit = what.Find("limit")?.ToNumber(1),
-            IsKeysOnly = what.Find("keysOnly")?.ToBoolean() ?? false,
-        };
-    }
-
-    private static byte[] KeyOf(JsonValue key) =>
-        key.ToBytes() is { Length: > 0 } bytes ? bytes : throw key.SyntaxError("a key of at least one byte");
-
-    private static long LeaseOf(JsonValue lease) =>
-        lease.ToText() == "0" ? 0
-        : LeaseText.TryParse(lease.Text, out var id) ? id
-        : throw lease.SyntaxError("a hexadecimal lease id");
+    /// <summary>The reader's only ranges are prefixes. The empty one is the range from zero to zero.</summary>
+    private static TxnStep StepOf(TxnStepKind kind, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end) =>
+        new(kind, new Bytes(key.Span is [0] && end.Span is [0] ? default : key), IsPrefix: !end.IsEmpty);
 }

@@ -2,7 +2,7 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Transactions;
 
-/// <summary>Syntax errors and comparison operators, shared by the text and JSON transaction parsers.</summary>
+/// <summary>Syntax errors, shared by the text and JSON transaction parsers, and the text's operators.</summary>
 internal static class TxnSyntax
 {
     /// <param name="before">The input up to the error.</param>

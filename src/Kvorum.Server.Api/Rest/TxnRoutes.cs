@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Microsoft.AspNetCore.Http;
@@ -20,7 +21,7 @@ internal static class TxnRoutes
         var session = RequestHeaders.Session(http);
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         var operationsMax = ClientRequest.Of(http).Limits.TxnOperations;
-        var txn = TxnJson.Read(document.RootElement, operationsMax) with { Session = session };
+        var txn = TxnJsonReader.ForRoute(operationsMax).Read(document.RootElement) with { Session = session };
         var result = await ProposeAsync(http, txn).ConfigureAwait(false);
         if (result.Detail is not TxnResult done)
         {
@@ -37,7 +38,7 @@ internal static class TxnRoutes
             var branch = done.Succeeded ? txn.Then : txn.Else;
             for (var i = 0; i < branch.Count; i++)
             {
-                TxnJson.WriteResult(json, branch[i], done.Results[i]);
+                WriteResult(json, branch[i], done.Results[i]);
             }
 
             json.WriteEndArray();
@@ -67,6 +68,39 @@ internal static class TxnRoutes
         }
 
         await SendAsync(http, body, result.Revision).ConfigureAwait(false);
+    }
+
+    /// <summary>Writes the result of one operation of a transaction, under the operation's name.</summary>
+    private static void WriteResult(Utf8JsonWriter json, TxnOperation operation, object result)
+    {
+        var name = operation switch
+        {
+            { Put: not null } => "put"u8,
+            { Append: not null } => "append"u8,
+            { DeleteRange: not null } => "delete"u8,
+            _ => "get"u8,
+        };
+        json.WriteStartObject();
+        json.WriteStartObject(name);
+        if (result is RangeResult range)
+        {
+            json.WriteNumber("count"u8, range.Count);
+            json.WriteBoolean("more"u8, range.HasMore);
+            json.WriteStartArray("items"u8);
+            foreach (var row in range.Rows)
+            {
+                ListRoute.WriteItem(json, row, operation.Range is { KeysOnly: true });
+            }
+
+            json.WriteEndArray();
+        }
+        else if (operation.Put is null)
+        {
+            json.WriteNumber("count"u8, ((CommandResult)result).Count);
+        }
+
+        json.WriteEndObject();
+        json.WriteEndObject();
     }
 
     private static async Task SendAsync(HttpContext http, ResponseBuffer body, long revision)

@@ -64,23 +64,29 @@ internal static class JsonInput
     }
 
     /// <exception cref="ProblemException">
-    /// <paramref name="element"/> is not an object, or has a property that is not in <paramref name="names"/>.
+    /// <paramref name="element"/> is not an object, repeats a property, or has one that is not among the at most 64
+    /// <paramref name="names"/>.
     /// </exception>
     public static void CheckObject(JsonElement element, string where, params ReadOnlySpan<string> names)
     {
         if (element.ValueKind is not JsonValueKind.Object)
         {
-            throw Wrong(where, "a JSON object");
+            throw Wrong(element, where, "a JSON object");
         }
 
+        var seen = 0UL;
         foreach (var property in element.EnumerateObject())
         {
             var name = NameOf(property);
-            if (!names.Contains(name))
+            var index = names.IndexOf(name);
+            if (index < 0 || (seen & (1UL << index)) != 0)
             {
-                throw new ProblemException(
-                    Problem.BadBody, $"{where}: expected {string.Join(", ", names)}, found {Problem.Quote(name)}.");
+                var expected = string.Join(", ", names) + (index < 0 ? "" : ", each once");
+                var detail = $"{where}: expected {expected}, found {Problem.Quote(name)}.";
+                throw new ProblemException(Problem.BadBody, detail) { Mismatch = new(property.Value, expected, name) };
             }
+
+            seen |= 1UL << index;
         }
     }
 
@@ -91,41 +97,40 @@ internal static class JsonInput
         switch (element.ValueKind)
         {
             case JsonValueKind.String:
-                return KeyText.Utf8BytesOf(element) ?? throw Wrong(where, "text without unpaired surrogates");
+                return KeyText.Utf8BytesOf(element)
+                    ?? throw Wrong(element, where, "text without unpaired surrogates");
             case JsonValueKind.Object:
                 CheckObject(element, where, "base64");
                 return element.TryGetProperty("base64", out var base64) && base64.ValueKind is JsonValueKind.String
                     && base64.TryGetBytesFromBase64(out var bytes)
                     ? bytes
-                    : throw Wrong(where, Expected);
+                    : throw Wrong(element, where, Expected);
             default:
-                throw Wrong(where, Expected);
+                throw Wrong(element, where, Expected);
         }
     }
 
     public static string TextOf(JsonElement element, string where) =>
         element.ValueKind is JsonValueKind.String
             ? System.Text.Encoding.UTF8.GetString(BytesOf(element, where))
-            : throw Wrong(where, "a string");
-
-    public static byte[] KeyOf(JsonElement element, string where)
-    {
-        var key = BytesOf(Required(element, "key", where), where + ".key");
-        KeyText.Check(key);
-        return key;
-    }
+            : throw Wrong(element, where, "a string");
 
     public static JsonElement Required(JsonElement element, string name, string where) =>
-        element.TryGetProperty(name, out var property) ? property : throw Wrong(where, $"a property '{name}'");
+        element.TryGetProperty(name, out var property)
+            ? property
+            : throw Wrong(element, where, $"a property '{name}'");
 
     public static long NumberOf(JsonElement element, string where, long min, long max) =>
         element.ValueKind is JsonValueKind.Number && element.TryGetInt64(out var number)
             && number >= min && number <= max
             ? number
-            : throw Wrong(where, $"a whole number from {min} to {max}");
+            : throw Wrong(element, where, $"a whole number from {min} to {max}");
 
     public static ProblemException Wrong(string where, string expected) =>
         new(Problem.BadBody, $"{where}: expected {expected}.");
+
+    public static ProblemException Wrong(JsonElement found, string where, string expected) =>
+        new(Problem.BadBody, $"{where}: expected {expected}.") { Mismatch = new(found, expected) };
 
     private static string NameOf(JsonProperty property)
     {

@@ -190,6 +190,9 @@ internal sealed class ProblemException(Problem problem, string detail) : Excepti
     /// <summary>Additional JSON members of the problem details.</summary>
     public System.Text.Json.Nodes.JsonObject? More { get; init; }
 
+    /// <summary>The value in a JSON body that caused the problem, if it is known.</summary>
+    public JsonMismatch? Mismatch { get; init; }
+
     /// <summary>The value of the Allow header.</summary>
     public string? Allow { get; init; }
 }

@@ -28,7 +28,7 @@ internal sealed class RestTransactionTarget : FuzzTarget
         try
         {
             using var document = JsonInput.Parse(input);
-            txn = TxnJson.Read(document.RootElement);
+            txn = TxnJsonReader.ForRoute(Txn.OperationsMax).Read(document.RootElement);
         }
         catch (JsonException)
         {

@@ -154,6 +154,8 @@ public sealed class RestTxnTests
     [InlineData("""{"then": [{"delete": {"key": "a", "prefix": "a"}}]}""")]
     [InlineData("""{"then": [{"get": {"key": "a", "limit": 1001}}]}""")]
     [InlineData("""{"then": [{"get": {"key": "a", "keysOnly": 1}}]}""")]
+    [InlineData("""{"then": [{"put": {"key": "a", "value": "x", "lease": "1"}}]}""")]
+    [InlineData("""{"compare": [{"key": "a", "target": "lease", "operator": "=", "value": "1"}]}""")]
     [InlineData("""{"then": [{"jump": {}}]}""")]
     [InlineData("""{"then": [1]}""")]
     [InlineData("""{"compare": [{"key": "a", "target": "colour", "operator": "=", "value": 1}]}""")]

@@ -62,13 +62,37 @@ public sealed class TxnCommandTests(CommandFixture kvorum)
     {
         const string Json = """
             {"compare": [{"key": "json", "target": "version", "operator": "=", "value": 0}],
-             "then": [{"put": {"key": "json", "value": {"base64": "/x=="}}}, {"get": {"prefix": "json", "limit": 1}}],
+             "then": [{"put": {"key": "json", "value": {"base64": "/w=="}}}, {"get": {"prefix": "json", "limit": 1}}],
              "else": [{"delete": {"key": "json"}}]}
             """;
         var first = (await kvorum.JsonAsync(["txn"], Json)).GetProperty("results")[1].GetProperty("get");
         Assert.Equal([0xFF], first.GetProperty("items")[0].GetProperty("value").GetBytesFromBase64());
         var second = (await kvorum.JsonAsync(["txn"], Json)).GetProperty("results")[0].GetProperty("delete");
         Assert.Equal(1, second.GetProperty("deleted").GetInt64());
+    }
+
+    [Fact]
+    public async Task JSON_may_have_leases()
+    {
+        var lease = await kvorum.RunAsync(["lease", "grant", "600"]);
+        var json = $$$"""
+            {"compare": [{"key": "leased", "target": "lease", "operator": "!=", "value": "{{{lease}}}"}],
+             "then": [{"put": {"key": "leased", "value": "v", "lease": "{{{lease}}}"}}]}
+            """;
+        Assert.True((await kvorum.JsonAsync(["txn"], json)).GetProperty("succeeded").GetBoolean());
+        Assert.False((await kvorum.JsonAsync(["txn"], json)).GetProperty("succeeded").GetBoolean());
+    }
+
+    [Theory]
+    [InlineData("key", "\0")]
+    [InlineData("prefix", "\0")]
+    [InlineData("prefix", "")]
+    [InlineData("prefix", "a/")]
+    public void JSON_keeps_a_key_or_prefix_and_sets_no_limit(string kind, string key)
+    {
+        var json = $$$"""{"then": [{"get": {"{{{kind}}}": "{{{System.Text.Json.JsonEncodedText.Encode(key)}}}"}}]}""";
+        var step = Assert.Single(TxnJson.Read(Encoding.UTF8.GetBytes(json)).Then);
+        Assert.Equal((key, kind == "prefix", null), (step.Key.ToString(), step.IsPrefix, step.Limit));
     }
 
     [Fact]
@@ -106,7 +130,11 @@ public sealed class TxnCommandTests(CommandFixture kvorum)
     [InlineData("{\"then\": {}}", 1, 10, "an array for 'then'")]
     [InlineData("{\"then\": [{\"get\": {}}]}", 1, 19, "either 'key' or 'prefix'")]
     [InlineData("{\"then\": [{\"get\": {\"key\": \"\"}}]}", 1, 27, "a key of at least one byte")]
-    [InlineData("{\"compare\": [{\"key\": \"a\"}]}", 1, 14, "an object with 'target'")]
+    [InlineData("{\"compare\": [{\"key\": \"a\"}]}", 1, 14, "a property 'target'")]
+    [InlineData("{\"then\": [], \"then\": []}", 1, 22, "compare, then, else, each once, found 'then'")]
+    [InlineData("{\"then\": [{\"append\": {}}]}", 1, 22, "put, delete, get, found 'append'")]
+    [InlineData("{\"then\": [{\"get\": {\"key\": \"\\ud800\"}}]}", 1, 27, "text without unpaired surrogates")]
+    [InlineData("{\"then\": [{\"get\": {\"key\": {\"base64\": \"/x==\"}}}]}", 1, 27, "a string or")]
     [InlineData("{\"then\": []", 1, 12, "JSON")]
     [InlineData("{} {}", 1, 4, "JSON")]
     public void JSON_that_cannot_be_understood_is_named_by_its_place(string json, int line, int column, string expected)
