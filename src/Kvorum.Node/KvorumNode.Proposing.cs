@@ -51,7 +51,7 @@ public sealed partial class KvorumNode
             return Task.FromException<CommandResult>(refusal);
         }
 
-        return Admission.ProposeAsync(command, timeline, timeout, cancel);
+        return Admission.ProposeAsync(command, known: null, timeline, timeout, cancel);
     }
 
     /// <summary>Throws if the command is invalid, exceeds this node's limits, or may not come from a client.</summary>

@@ -43,6 +43,38 @@ public sealed class GateDecisionTests
     public void A_write_is_admitted_waits_or_is_refused(string state, string write, string atOnce, string withPreview)
     {
         using var engine = MemoryEngine.Create();
+        var machine = MachineIn(state, engine);
+        var command = CommandOf(write);
+        command = command with { Identity = command.Identity ?? As("bob") };
+
+        Assert.Equal((atOnce, withPreview), (Decide(hasPreview: false), Decide(hasPreview: true)));
+
+        string Decide(bool hasPreview)
+        {
+            var gate = new ProposalGate(machine, new ReadableEngine(engine), OptionsFor(state), new TrimRequest());
+            var cost = gate.Estimate(command, known: null)?.Memory ?? gate.CostOf(command);
+            var decision = gate.Decide(command, cost, hasPreview ? gate.Preview(command, cost) : null);
+            return decision.Action is GateAction.Refuse ? $"{decision.Refusal.Status}" : $"{decision.Action}";
+        }
+    }
+
+    [Theory]
+    [InlineData("room", "put", false)]
+    [InlineData("room", "delete", true)]
+    [InlineData("room", "read in a session", true)]
+    [InlineData("no permission", "read in a session", false)]
+    public void A_callers_estimate_is_used_if_the_write_needs_one_and_is_permitted(
+        string state, string write, bool isUsed)
+    {
+        using var engine = MemoryEngine.Create();
+        var gate = new ProposalGate(MachineIn(state, engine), new(engine), OptionsFor(state), new TrimRequest());
+        var known = new WriteCost(WorkUnits: 7, default);
+
+        Assert.Same(isUsed ? known : null, gate.Estimate(CommandOf(write) with { Identity = As("bob") }, known));
+    }
+
+    private static KvMachine MachineIn(string state, IEngine engine)
+    {
         var machine = new KvMachine(engine, new KvOptions());
         foreach (var step in Setup().Concat(CommandsFor(state)))
         {
@@ -53,18 +85,7 @@ public sealed class GateDecisionTests
             machine.Publish();
         }
 
-        var command = CommandOf(write);
-        command = command with { Identity = command.Identity ?? As("bob") };
-
-        Assert.Equal((atOnce, withPreview), (Decide(hasPreview: false), Decide(hasPreview: true)));
-
-        string Decide(bool hasPreview)
-        {
-            var gate = new ProposalGate(machine, new ReadableEngine(engine), OptionsFor(state), new TrimRequest());
-            var cost = gate.CostOf(command);
-            var decision = gate.Decide(command, cost, hasPreview ? gate.Preview(command, cost) : null);
-            return decision.Action is GateAction.Refuse ? $"{decision.Refusal.Status}" : $"{decision.Action}";
-        }
+        return machine;
     }
 
     private static Command CommandOf(string write) => write switch

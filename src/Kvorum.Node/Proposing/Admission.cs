@@ -23,8 +23,9 @@ internal sealed class Admission(
     /// </summary>
     public Action<LoadResource, string>? OnWait { get; set; }
 
+    /// <param name="known">The command's cost, if the caller has just estimated it.</param>
     public Task<CommandResult> ProposeAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+        Command command, WriteCost? known, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         // The replica refuses a whole batch. So refuse new data here, before it can share a batch with a delete.
         if ((space.IsMajorityFull || (space.IsFull && status.Current.Role is NodeRole.Leader))
@@ -39,10 +40,11 @@ internal sealed class Admission(
             return ProposeOnceRestoredAsync(command, timeline, timeout, cancel);
         }
 
-        var bytes = _window.CostOf(command, gate.WorkOf(command), Volatile.Read(ref metrics.ProposalsPending));
+        var estimate = gate.Estimate(command, known);
+        var bytes = _window.CostOf(command, estimate?.WorkUnits ?? 0, Volatile.Read(ref metrics.ProposalsPending));
         return bytes > 0
-            ? AdmitInWindowAsync(command, bytes, timeline, timeout, cancel)
-            : AdmitAsync(command, timeline, timeout, cancel);
+            ? AdmitInWindowAsync(command, estimate, bytes, timeline, timeout, cancel)
+            : AdmitAsync(command, estimate, timeline, timeout, cancel);
     }
 
     public void OnTurn(long tick) => _window.OnTurn(tick, status.Current);
@@ -73,12 +75,13 @@ internal sealed class Admission(
             throw new NoLeaderException();
         }
 
-        return await ProposeAsync(command, timeline, timeout - time.GetElapsedTime(start), cancel)
+        return await ProposeAsync(command, known: null, timeline, timeout - time.GetElapsedTime(start), cancel)
             .ConfigureAwait(false);
     }
 
     private async Task<CommandResult> AdmitInWindowAsync(
-        Command command, long bytes, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+        Command command, WriteCost? estimate, long bytes, ProposalTimeline? timeline, TimeSpan timeout,
+        CancellationToken cancel)
     {
         var user = LogWindow.UserOf(command);
         var queue = command is LeaseRenew ? RenewalQueueOf(user) : user;
@@ -93,9 +96,10 @@ internal sealed class Admission(
                 OnWait?.Invoke(LoadResource.Log, user);
                 await slot.Task.WaitAsync(cancel).ConfigureAwait(false);
                 timeout -= time.GetElapsedTime(start);
+                estimate = null; // Other writes have been applied meanwhile.
             }
 
-            return await AdmitAsync(command, timeline, timeout, cancel).ConfigureAwait(false);
+            return await AdmitAsync(command, estimate, timeline, timeout, cancel).ConfigureAwait(false);
         }
         catch (Exception e) when (e is OutcomeUnknownException or OperationCanceledException)
         {
@@ -114,11 +118,11 @@ internal sealed class Admission(
     /// a range to delete.
     /// </summary>
     private Task<CommandResult> AdmitAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+        Command command, WriteCost? estimate, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         if (!CommandCost.ReturnsDeletedRange(command))
         {
-            var cost = gate.CostOf(command);
+            var cost = estimate?.Memory ?? gate.CostOf(command);
             if (gate.Decide(command, cost, preview: null).Action is GateAction.Admit)
             {
                 return SubmitAsync(command, cost, timeline, timeout, cancel);

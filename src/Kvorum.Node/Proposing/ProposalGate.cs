@@ -93,17 +93,39 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
             ? SharedAccount
             : LogWindow.UserOf(command);
 
-    /// <summary>Estimates the work of applying a command, for <see cref="LogWindow"/>.</summary>
-    public long WorkOf(Command command)
+    /// <summary>Estimates a command's cost, unless its caller has already done so.</summary>
+    /// <returns>
+    /// Null if the cost does not depend on the store, the sender lacks permission, or the store cannot be read now.
+    /// <see cref="CostOf"/> handles these cases.
+    /// </returns>
+    public WriteCost? Estimate(Command command, WriteCost? known)
     {
-        var isMeasured = WorkEstimate.IsNeeded(command) && !readable.IsLoading && !IsDenied(command);
-        using var view = isMeasured ? readable.TryOpenView() : null;
-        return view is null ? 0 : WorkEstimate.Of(command, view, machine.Quotas, LogWindow.UnitsMeasured).Units;
+        var needsView = WorkEstimate.IsNeeded(command) || CountsTombstonesOf(command) || CommandCost.NeedsView(command);
+        if (!needsView || IsDenied(command))
+        {
+            return null;
+        }
+
+        using var view = known is null && !readable.IsLoading ? readable.TryOpenView() : null;
+        return view is null ? known : Measure(command, view);
     }
 
+    /// <summary>Estimates a command's cost from a new view, whoever sends it.</summary>
+    public WriteCost Measure(Command command, IEngineView view)
+    {
+        // The work comes first, because it includes the tombstones that the view has skipped so far.
+        var units = WorkEstimate.IsNeeded(command)
+            ? WorkEstimate.Of(command, view, machine.Quotas, LogWindow.UnitsMeasured).Units
+            : 0;
+        var countsTombstones = CountsTombstonesOf(command);
+        var isStateUsed = countsTombstones || CommandCost.NeedsView(command);
+        return new WriteCost(units, CommandCost.Of(command, isStateUsed ? view : null, countsTombstones));
+    }
+
+    /// <summary>Returns the memory that a command needs now, for one without a current estimate.</summary>
     public CommandCost CostOf(Command command)
     {
-        var countsTombstones = command is DeleteRange or Txn && CountsTombstones;
+        var countsTombstones = CountsTombstonesOf(command);
         if (!countsTombstones && !CommandCost.NeedsView(command))
         {
             return CommandCost.Of(command, view: null);
@@ -173,6 +195,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     }
 
     private static bool IsGrant(Command command) => command is LeaseGrant || Put.HasTtl(command);
+
+    private bool CountsTombstonesOf(Command command) => command is DeleteRange or Txn && CountsTombstones;
 
     private GateDecision DecideOnGrowth(Command command, in CommandCost cost)
     {
