@@ -51,7 +51,7 @@ public sealed partial class KvorumNode
             .WaitAsync(cancel).ConfigureAwait(false);
         var current = Status with { ClusterVersion = _recovery.Machine.ClusterVersion };
         current.RequireClusterVersion(version, feature);
-        return await ProposeAsync(command, timeline, timeout - _time.GetElapsedTime(start), cancel)
+        return await ProposeAsync(command, cost: null, timeline, timeout - _time.GetElapsedTime(start), cancel)
             .ConfigureAwait(false);
     }
 }

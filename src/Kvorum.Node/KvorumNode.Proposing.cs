@@ -17,10 +17,16 @@ public sealed partial class KvorumNode
     void INode.ClaimMemory(long bytes) => MemoryArbiter.ClaimedBytes = bytes;
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
-        ProposeAsync(command, timeline: null, timeout, cancel);
+        ProposeAsync(command, cost: null, timeline: null, timeout, cancel);
 
-    public Task<CommandResult> ProposeAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    WriteCost INode.Estimate(Command command, IEngineView view) => Admission.Gate.Measure(command, view);
+
+    Task<CommandResult> INode.ProposeAsync(
+        Command command, WriteCost? cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
+        ProposeAsync(command, cost, timeline, timeout, cancel);
+
+    private Task<CommandResult> ProposeAsync(
+        Command command, WriteCost? cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         var isLarge = Validate(command);
         if (MissingFeature(command, isLarge) is { } missing)
@@ -51,7 +57,7 @@ public sealed partial class KvorumNode
             return Task.FromException<CommandResult>(refusal);
         }
 
-        return Admission.ProposeAsync(command, known: null, timeline, timeout, cancel);
+        return Admission.ProposeAsync(command, cost, timeline, timeout, cancel);
     }
 
     /// <summary>Throws if the command is invalid, exceeds this node's limits, or may not come from a client.</summary>

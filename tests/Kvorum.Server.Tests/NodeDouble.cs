@@ -27,11 +27,19 @@ internal abstract class NodeDouble
 
     public StateFiles? Files { get; }
 
+    /// <summary>The estimate that came with the last proposal.</summary>
+    public WriteCost? LastCost { get; private set; }
+
     public abstract Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel);
 
     public Task<CommandResult> ProposeAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
-        ProposeAsync(command, timeout, cancel);
+        Command command, WriteCost? cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        LastCost = cost;
+        return ProposeAsync(command, timeout, cancel);
+    }
+
+    public virtual WriteCost Estimate(Command command, IEngineView view) => new(0, CommandCost.Of(command, view));
 
     public virtual Task<IReadOnlyList<long>> LeasesOfAsync(
         string user, int limit, TimeSpan timeout, CancellationToken cancel) => Task.FromResult<IReadOnlyList<long>>([]);

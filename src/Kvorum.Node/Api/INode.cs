@@ -88,8 +88,13 @@ internal interface INode : IServerKvorum
     /// <summary>
     /// Like <see cref="IKvorum.ProposeAsync"/>, but also records when the command reaches each stage.
     /// </summary>
+    /// <param name="cost">The result of <see cref="Estimate"/>, unless the caller has waited since; or null.</param>
     Task<CommandResult> ProposeAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel);
+        Command command, WriteCost? cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel);
+
+    /// <summary>Estimates the cost of a write, without checking its sender's permissions.</summary>
+    /// <param name="view">A new view, from which nothing has been read.</param>
+    WriteCost Estimate(Command command, IEngineView view);
 
     /// <summary>The owner of each lease in this node's applied state; null where it is unknown.</summary>
     Task<string?[]> LeaseOwnersAsync(long[] ids, CancellationToken cancel);

@@ -92,11 +92,15 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         var need = new AccessRequirement(Access.User, command);
         var isScreened = command is { Session: null } and not Put { ReturnPrevious: false, Value.Length: <= 1_024 };
         await Caller.RequireAsync(isScreened ? need : new AccessRequirement(Access.User)).ConfigureAwait(false);
+        WriteCost? cost = null;
         if (command.Session is null || await Caller.CheckAsync(need).ConfigureAwait(false) is Refusal.None)
         {
             // Reserve memory only for a permitted caller, because the reservation's size could reveal the outcome of
             // the transaction's compares.
-            await ReserveResponseAsync(command, copies).ConfigureAwait(false);
+            cost = Estimate(command, static (node, write, view) => node.Estimate(write, view));
+            var reserving = ReserveResponseAsync(command, cost?.Memory.ResponseBytes ?? 0, copies);
+            cost = reserving.IsCompleted ? cost : null; // The store changes while the request waits.
+            await reserving.ConfigureAwait(false);
         }
 
         var identity = Caller.Principal?.Identity;
@@ -107,7 +111,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         {
             result = await _gate.LostWrites.TrackAsync(command, WriteSpans.ProposeAsync(
                 Node, identity is null ? command : command with { Identity = identity },
-                _timing.EnterNode(KeyOf(command)), Cancel, _timing.StartTimeline())).ConfigureAwait(false);
+                _timing.EnterNode(KeyOf(command)), Cancel, _timing.StartTimeline(), cost)).ConfigureAwait(false);
         }
         catch (Exception e) when (audit is not null && auditBytes > 0)
         {
@@ -177,7 +181,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     {
         await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         await Caller.RequireAsync(new AccessRequirement(Access.User, txn)).ConfigureAwait(false);
-        await ReserveResponseAsync(txn, copies).ConfigureAwait(false);
+        var rowBytes = Estimate(txn, static (_, read, view) => CommandCost.Of(read, view).ResponseBytes);
+        await ReserveResponseAsync(txn, rowBytes, copies).ConfigureAwait(false);
         var result = await Node.ReadAsync(txn, consistency, _timing.EnterNode(KeyOf(txn)), Cancel)
             .ConfigureAwait(false);
         _gate.Metrics.Operations.CountIfTxn(result);
@@ -461,20 +466,19 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     }
 
     /// <summary>
-    /// Reserves memory for a command's response, estimated from this node's current state. This precedes the proposal,
-    /// because a write cannot be rejected afterwards.
+    /// Reserves memory for a command's response. This precedes the proposal, because a write cannot be rejected
+    /// afterwards.
     /// </summary>
+    /// <param name="rowBytes">The estimated size of the response's rows.</param>
     /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
-    private ValueTask ReserveResponseAsync(Command command, int copies)
+    private ValueTask ReserveResponseAsync(Command command, long rowBytes, int copies)
     {
         var bytes = (long)LogWindow.OperationsOf(command as Txn) * MemoryCosts.OperationBytes;
         var waitingBytes = bytes + MemoryCosts.WaiterBytes;
-        if (CommandCost.NeedsView(command))
-        {
-            // Cap the estimate, so that an oversized result is not rejected here. The node rejects it later, with a
-            // message that explains how to request less data.
-            bytes += copies * Math.Min(ResponseBytesOf(command), Memory.Budget.ReservationBytesMax / 2);
-        }
+
+        // Cap the estimate, so that an oversized result is not rejected here. The node rejects it later, with a message
+        // that explains how to request less data.
+        bytes += rowBytes == 0 ? 0 : copies * Math.Min(rowBytes, Memory.Budget.ReservationBytesMax / 2);
 
         // Cap the reservation for a command that has a client session, so that it is never rejected here as too large.
         // The command may be a retry whose result the node has already recorded.
@@ -482,16 +486,17 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         return bytes <= MemoryCosts.IncludedBytes ? default : Memory.Response.GrowAsync(bytes, waitingBytes, Cancel);
     }
 
-    private long ResponseBytesOf(Command command)
+    /// <summary>Runs an estimate on a new view of the store, if the command may return or rewrite rows.</summary>
+    private T? Estimate<T>(Command command, Func<INode, Command, IEngineView, T> estimate)
     {
         try
         {
-            using var view = Node.OpenView();
-            return CommandCost.Of(command, view).ResponseBytes;
+            using var view = CommandCost.NeedsView(command) ? Node.OpenView() : null;
+            return view is null ? default : estimate(Node, command, view);
         }
         catch (KvorumException)
         {
-            return 0; // The store cannot be read now. The request itself will wait, or report the error.
+            return default; // The store cannot be read now. The request itself will wait, or report the error.
         }
     }
 

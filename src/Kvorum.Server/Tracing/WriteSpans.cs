@@ -19,17 +19,19 @@ internal sealed class WriteSpans(ProposalTimeline? shared)
     /// <summary>Proposes a command, with spans if it belongs to a request that this node is recording.</summary>
     /// <param name="timeline">Receives the write's timestamps, whether or not spans are created.</param>
     public static Task<CommandResult> ProposeAsync(
-        INode node, Command command, TimeSpan timeout, CancellationToken cancel, ProposalTimeline? timeline = null) =>
+        INode node, Command command, TimeSpan timeout, CancellationToken cancel, ProposalTimeline? timeline = null,
+        WriteCost? cost = null) =>
         Spans.IsOn && Activity.Current is { IsAllDataRequested: true } current && current.Source == Spans.Source
-            ? new WriteSpans(timeline).RunAsync(node, command, timeout, cancel)
-            : node.ProposeAsync(command, timeline, timeout, cancel);
+            ? new WriteSpans(timeline).RunAsync(node, command, cost, timeout, cancel)
+            : node.ProposeAsync(command, cost, timeline, timeout, cancel);
 
-    private async Task<CommandResult> RunAsync(INode node, Command command, TimeSpan timeout, CancellationToken cancel)
+    private async Task<CommandResult> RunAsync(
+        INode node, Command command, WriteCost? cost, TimeSpan timeout, CancellationToken cancel)
     {
         CommandResult result;
         try
         {
-            result = await node.ProposeAsync(command, _timeline, timeout, cancel).ConfigureAwait(false);
+            result = await node.ProposeAsync(command, cost, _timeline, timeout, cancel).ConfigureAwait(false);
         }
         catch (Exception e)
         {

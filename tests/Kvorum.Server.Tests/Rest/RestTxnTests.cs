@@ -175,6 +175,18 @@ public sealed class RestTxnTests
         Assert.Null(await host.StoredAsync("a"));
     }
 
+    [Theory]
+    [InlineData("""{"put": {"key": "a", "value": "x"}}""", 0)]
+    [InlineData("""{"put": {"key": "a", "value": "x"}}, {"get": {"prefix": ""}}""", 1)]
+    public async Task A_write_that_returns_rows_is_estimated_once_for_server_and_node(string then, int views)
+    {
+        await using var host = await RestHost.StartAsync();
+        var before = host.Kvorum.ViewsOpened;
+        using var answer = await host.PostJsonAsync("/v1/txn", $$"""{"then": [{{then}}]}""");
+        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
+        Assert.Equal((views, views > 0), (host.Kvorum.ViewsOpened - before, host.Kvorum.LastCost is not null));
+    }
+
     [Fact]
     public async Task An_empty_key_in_a_transaction_is_refused()
     {
