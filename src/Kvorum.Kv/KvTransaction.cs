@@ -130,6 +130,8 @@ internal sealed partial class KvTransaction(
     public override void Scan<TVisitor>(in KeyRange range, ref TVisitor visitor) =>
         engine.ScanNewest(range, ref visitor);
 
+    public override long? FindCount(in KeyRange range) => engine.FindNewestCount(range);
+
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease)
     {
         var isUpdate = engine.TryGetNewest(key, out var row);

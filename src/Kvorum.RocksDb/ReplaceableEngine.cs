@@ -179,6 +179,8 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 
     public bool TryGetNewest(ReadOnlySpan<byte> key, out Row row) => _engine.TryGetNewest(key, out row);
 
+    public long? FindNewestCount(in KeyRange range) => _engine.FindNewestCount(range);
+
     public void ScanNewest<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct => _engine.ScanNewest(range, ref visitor);
 

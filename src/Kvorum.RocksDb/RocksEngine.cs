@@ -227,6 +227,8 @@ public sealed partial class RocksEngine : IDeltaEngine
         RocksView.ScanNewest(cursor, cursor.Seek(start), StagedReader, ref visitor);
     }
 
+    public long? FindNewestCount(in KeyRange range) => IsLoading ? null : _caches.Counter.FindNewest(range);
+
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
     {
         var (storedKey, before) = Supersede(key, header.Mod);

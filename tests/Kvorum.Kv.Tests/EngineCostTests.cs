@@ -53,6 +53,38 @@ public abstract class EngineCostTests
         Assert.True(store.Excesses.Count == 0, string.Join('\n', store.Excesses));
     }
 
+    [Fact]
+    public void A_transaction_that_reads_the_first_of_many_keys_neither_scans_them_nor_publishes()
+    {
+        const int Keys = 2_000;
+        using var test = new TestMachine(engine: Open());
+        Enumerable.Range(0, Keys).ToList().ForEach(i => test.Put($"q/{i:d4}", ""));
+        Assert.Equal(Keys, Count());
+        var published = test.Engine.Applied;
+
+        for (var i = 1; i <= 20; i++)
+        {
+            test.Put($"q/new/{i}", "");
+            test.Delete($"q/{2 * i:d4}", $"q/{(2 * i) + 2:d4}");
+            var before = Steps(test.Engine);
+            Assert.Equal(Keys - i, Count());
+            Assert.InRange(Steps(test.Engine) - before, 0, 4 * StepsPerItemMax);
+        }
+
+        Assert.Equal(published, test.Engine.Applied);
+        test.Delete("q/0001", "q0");
+        Assert.Equal(1, Count());
+        Assert.Null(test.Engine.FindNewestCount(KeyRange.Between("q/"u8, "q0"u8)));
+
+        long Count()
+        {
+            var first = RangeQuery.Prefix(Bytes("q/")) with { Limit = 1 };
+            var txn = new Txn([], [new() { Put = new(Bytes("p"), default) }, new() { Range = first }], []);
+            var result = test.Apply(txn);
+            return Assert.IsType<TxnResult>(result.Detail).Results.OfType<RangeResult>().Single().Count;
+        }
+    }
+
     /// <summary>A new engine with nothing in it.</summary>
     protected abstract IEngine Open();
 

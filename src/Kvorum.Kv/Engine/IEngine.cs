@@ -91,6 +91,12 @@ public interface IEngine : IDisposable
     void ScanNewest<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
 
+    /// <summary>
+    /// The number of keys in a large range that was counted before, including staged changes. Null if only a scan can
+    /// tell.
+    /// </summary>
+    long? FindNewestCount(in KeyRange range) => null;
+
     /// <summary>Stages a new version of a key. Its revision is above all earlier ones.</summary>
     void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header);
 

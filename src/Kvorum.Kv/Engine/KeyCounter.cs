@@ -7,11 +7,14 @@ namespace Kvorum.Kv;
 /// then adjusts the total for the keys that were created or deleted between the samples' revision and the revision
 /// being counted.
 /// </summary>
-/// <remarks>Only the engine's writer may call <see cref="Record"/>. Any thread may count.</remarks>
+/// <remarks>
+/// Only the engine's writer may call <see cref="Record"/> and <see cref="FindNewest"/>. Any thread may count.
+/// </remarks>
 /// <param name="revision">The initial revision: no key has been created or deleted after it yet.</param>
 public sealed class KeyCounter(long revision)
 {
     private const int StrideMin = 128;
+    private const int SampledKeysMin = 4 * StrideMin;
     private const int SampledRangesMax = 2_048;
     private const int SampleBytesMax = 256 << 10;
     private const int TotalBytesMax = 4 << 20;
@@ -78,12 +81,37 @@ public sealed class KeyCounter(long revision)
 
         var sampler = new Sampler(new Samples(range, atRevision));
         view.Scan(range, atRevision, ref sampler);
-        if (sampler.Samples.Count >= 4 * StrideMin)
+        if (sampler.Samples.Count >= SampledKeysMin)
         {
             Keep(sampler.Samples);
         }
 
         return sampler.Samples.Count;
+    }
+
+    /// <inheritdoc cref="IEngine.FindNewestCount"/>
+    public long? FindNewest(in KeyRange range)
+    {
+        foreach (var samples in _ranges)
+        {
+            if (!samples.IsOf(range)
+                || GrowthOf(range, samples.Revision, Math.Max(samples.Revision, _lastChange)) is not { } growth)
+            {
+                continue;
+            }
+
+            if (samples.Count + growth < SampledKeysMin)
+            {
+                // The range has shrunk, so scanning it is now cheaper than reading the log.
+                _ranges = [.. _ranges.Except([samples])];
+                return null;
+            }
+
+            Use(samples);
+            return samples.Count + growth;
+        }
+
+        return null;
     }
 
     internal static long Scan(IEngineView view, in KeyRange range, long atRevision)
@@ -145,7 +173,7 @@ public sealed class KeyCounter(long revision)
 
     /// <summary>
     /// Returns the number of keys in a range at revision <c>to</c> minus the number at revision <c>from</c>; null if
-    /// that is unknown. Both revisions must be visible to readers.
+    /// that is unknown. Both revisions must be visible to the calling thread.
     /// </summary>
     private long? GrowthOf(in KeyRange range, long from, long to)
     {

@@ -71,6 +71,8 @@ public sealed class MemoryEngine : IDeltaEngine
         where TVisitor : IRowVisitor, allows ref struct =>
         _store.Scanner.Scan(range, _newest.Revision, viewRevision: null, ref visitor);
 
+    public long? FindNewestCount(in KeyRange range) => _store.Counter.FindNewest(range);
+
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
     {
         CheckStaged(header.Mod.Main);

@@ -20,6 +20,9 @@ internal abstract class KvState
     public abstract void Scan<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
 
+    /// <summary>The number of keys in a range, if it is known without a scan or a view.</summary>
+    public virtual long? FindCount(in KeyRange range) => null;
+
     /// <summary>Opens a view for reads at an old revision. It stays open until <see cref="CloseHistory"/>.</summary>
     public abstract IEngineView OpenHistory();
 

@@ -44,7 +44,7 @@ internal sealed class RangeCounts
             var part = i + 1 < _starts.Length
                 ? KeyRange.Between(_starts[i], _starts[i + 1])
                 : KeyRange.From(_starts[i]);
-            _counts[i] = covered.Overlaps(_starts[i], default) ? Count(kv, part) : 0;
+            _counts[i] = covered.Overlaps(_starts[i], default) ? kv.FindCount(part) ?? Count(kv, part) : 0;
         }
     }
 
