@@ -40,17 +40,16 @@ public static class AuthLimits
     public static string? CheckName(string name) => ShortText.Check("name", name)
         ?? (name.Any(char.IsControl) ? "name: expected printable text, found a control character" : null);
 
+    /// <param name="users">The state's users that have not been checked yet.</param>
+    /// <param name="roles">The state's roles that have not been checked yet.</param>
     /// <returns>A description of the limit that the state exceeds, or null.</returns>
-    internal static string? Check(AuthState state) =>
-        Check("users", state.Users.Count(), UsersMax)
-        ?? Check("roles", state.Roles.Count(), RolesMax)
-        ?? Check("roles of one user", state.Users.Max(user => (int?)user.Roles.Count), RolesPerUserMax)
-        ?? Check(
-            "permissions of one role", state.Roles.Max(role => (int?)role.Permissions.Count), PermissionsPerRoleMax)
-        ?? Check("bytes in one role", state.Roles.Max(role => (long?)role.EncodedBytes), RoleBytesMax)
-        ?? Check(
-            "bytes of users and roles in memory",
-            state.Users.Sum(user => user.Bytes) + state.Roles.Sum(role => role.Bytes), BytesMax);
+    internal static string? Check(AuthState state, IEnumerable<AuthUser> users, IEnumerable<AuthRole> roles) =>
+        Check("users", state.UserCount, UsersMax)
+        ?? Check("roles", state.RoleCount, RolesMax)
+        ?? Check("roles of one user", users.Max(user => (int?)user.Roles.Count), RolesPerUserMax)
+        ?? Check("permissions of one role", roles.Max(role => (int?)role.Permissions.Count), PermissionsPerRoleMax)
+        ?? Check("bytes in one role", roles.Max(role => (long?)role.EncodedBytes), RoleBytesMax)
+        ?? Check("bytes of users and roles in memory", state.Bytes, BytesMax);
 
     private static string? Check(string what, long? count, int max) =>
         count > max ? $"expected at most {max} {what}, found {count}" : null;

@@ -36,6 +36,13 @@ public sealed class AuthState
 
     public int TokenCount => Tokens.Count;
 
+    internal int UserCount => _users.Items.Count;
+
+    internal int RoleCount => _roles.Items.Count;
+
+    /// <summary>The estimated memory of all users and roles. Each change adjusts it.</summary>
+    internal long Bytes { get; private set; }
+
     internal TokenMap Tokens { get; private set; } = TokenMap.Of([]);
 
     /// <summary>Builds a state without tokens from stored users and roles.</summary>
@@ -48,7 +55,8 @@ public sealed class AuthState
         var state = Empty.With(isEnabled, revision);
         state._roles = NameTable<AuthRole>.Of(roles, role => role.Name);
         state._users = NameTable<AuthUser>.Of(users.Select(user => user.Resolve(state._roles)), user => user.Name);
-        return (AuthLimits.Check(state) ?? state.FindInconsistency()) is { } problem
+        state.Bytes = state.Users.Sum(user => user.Bytes) + state.Roles.Sum(role => role.Bytes);
+        return (AuthLimits.Check(state, state.Users, state.Roles) ?? state.FindInconsistency()) is { } problem
             ? throw new ArgumentException(problem)
             : state;
     }
@@ -71,6 +79,7 @@ public sealed class AuthState
         {
             _users = _users,
             _roles = _roles,
+            Bytes = Bytes,
             IsEnabled = isEnabled ?? IsEnabled,
             Revision = revision ?? Revision,
             MemberSecret = memberSecret ?? MemberSecret,
@@ -84,6 +93,7 @@ public sealed class AuthState
     {
         var next = With(revision: Revision + 1);
         next._users = _users.Set(name, user?.Resolve(_roles));
+        next.Bytes += (next.FindUser(name)?.Bytes ?? 0) - (FindUser(name)?.Bytes ?? 0);
         return next;
     }
 
@@ -95,10 +105,18 @@ public sealed class AuthState
     {
         var next = With(revision: Revision + 1);
         next._roles = _roles.Set(name, role);
+        next.Bytes += (role?.Bytes ?? 0) - (FindRole(name)?.Bytes ?? 0);
         next._users = _users.Map(user => user.Roles.Contains(name)
-            ? (role is null ? user.WithRoles(user.Roles.Except([name])) : user).Resolve(next._roles)
+            ? Update(user)
             : user);
         return next;
+
+        AuthUser Update(AuthUser holder)
+        {
+            var updated = (role is null ? holder.WithRoles(holder.Roles.Except([name])) : holder).Resolve(next._roles);
+            next.Bytes += updated.Bytes - holder.Bytes;
+            return updated;
+        }
     }
 
     private string? FindInconsistency() =>

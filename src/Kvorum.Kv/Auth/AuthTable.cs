@@ -69,7 +69,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     public CommandStatus SetUser(string name, AuthUser? user)
     {
         var next = _state.WithUser(name, user);
-        if (AuthLimits.Check(next) is not null)
+        if (AuthLimits.Check(next, user is null ? [] : [user], []) is not null)
         {
             return CommandStatus.AuthLimitExceeded;
         }
@@ -92,7 +92,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     public CommandStatus SetRole(string name, AuthRole? role)
     {
         var next = _state.WithRole(name, role);
-        if (AuthLimits.Check(next) is not null)
+        if (AuthLimits.Check(next, [], role is null ? [] : [role]) is not null)
         {
             return CommandStatus.AuthLimitExceeded;
         }

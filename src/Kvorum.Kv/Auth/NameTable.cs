@@ -4,7 +4,7 @@ namespace Kvorum.Kv;
 internal sealed class NameTable<T>(string[] names, T[] items)
     where T : class
 {
-    public IEnumerable<T> Items => items;
+    public IReadOnlyList<T> Items => items;
 
     /// <exception cref="ArgumentException">A name is invalid or occurs twice.</exception>
     public static NameTable<T> Of(IEnumerable<T> source, Func<T, string> nameOf)

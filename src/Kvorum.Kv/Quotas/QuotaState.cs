@@ -3,65 +3,44 @@ using System.Buffers.Binary;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// All quotas of prefixes and users. Setting a quota creates a new instance; only the usage counters of the prefixes
-/// are modified in place.
+/// All quotas of prefixes and users. Setting a quota creates a new instance, which reuses what has not changed; only
+/// the usage counters and parent links of the prefixes are modified in place.
 /// </summary>
 public sealed class QuotaState
 {
-    private readonly PrefixUse[] _prefixes;
-    private readonly UserQuota[] _users;
-    private readonly UserQuota _default;
+    private PrefixUse[] _prefixes = [];
 
     /// <summary>The leading bytes that all prefixes share.</summary>
-    private readonly byte[] _common = [];
+    private byte[] _common = [];
 
     /// <summary>
     /// A search index with one element per quota prefix: the 16 bytes of the prefix that follow the shared leading
     /// bytes (<c>_common</c>), as an integer. Searching this contiguous array causes few cache misses.
     /// </summary>
-    private readonly UInt128[] _heads;
+    private UInt128[] _heads = [];
 
-    /// <summary>
-    /// The effective limits per user, with defaults filled in. It is never enumerated, since hash order is not
-    /// deterministic.
-    /// </summary>
-    private readonly Dictionary<string, UserQuota> _limits;
+    private int _byteQuotaCount;
 
-    /// <summary>
-    /// The work quota (<c>UserQuota.WorkMax</c>, which limits the data that a transaction may examine) that was
-    /// explicitly set for each user. The default quota is stored under the empty name. Never enumerate this dictionary:
-    /// its order is not deterministic.
-    /// </summary>
-    private readonly Dictionary<string, long?> _work;
+    /// <summary>The user quotas as they were set. The default quota has the empty name.</summary>
+    private NameTable<UserQuota> _users = new([], []);
+
+    /// <summary>The effective limits per user, with defaults filled in.</summary>
+    private NameTable<UserQuota> _limits = new([], []);
+
+    private UserQuota _default = DefaultOf(null);
 
     /// <param name="prefixes">Sorted by prefix.</param>
     /// <param name="users">Sorted by <see cref="Quota.Id"/>.</param>
     internal QuotaState(PrefixUse[] prefixes, UserQuota[] users)
     {
         _prefixes = prefixes;
-        _users = users;
-        for (var i = 0; i < prefixes.Length; i++)
-        {
-            prefixes[i].Parent = i == 0 ? null : Enclosing(prefixes[i - 1], prefixes[i].Quota.Prefix.Span);
-        }
-
-        if (prefixes is [{ Quota.Prefix.Span: var lowest }, ..])
-        {
-            _common = [.. lowest[..lowest.CommonPrefixLength(prefixes[^1].Quota.Prefix.Span)]];
-        }
-
-        _heads = Array.ConvertAll(prefixes, use => HeadOf(use.Quota.Prefix.Span));
-        HasByteQuota = Array.Exists(prefixes, static use => use.Quota.BytesMax is not null);
-        var all = users is [{ User: "" } first, ..] ? first : new UserQuota("");
-        _default = all with { WorkMax = all.WorkMax ?? UserQuota.WorkDefault };
-        _work = users.ToDictionary(static own => own.User, static own => own.WorkMax);
-        _limits = users.ToDictionary(static own => own.User, own => new UserQuota(own.User)
-        {
-            LeasesMax = own.LeasesMax ?? _default.LeasesMax,
-            WatchersMax = own.WatchersMax ?? _default.WatchersMax,
-            RequestsPerSecondMax = own.RequestsPerSecondMax ?? _default.RequestsPerSecondMax,
-            WorkMax = own.WorkMax ?? _default.WorkMax,
-        });
+        _common = [.. CommonOf(prefixes)];
+        _heads = Array.ConvertAll(prefixes, use => HeadOf(use.Prefix));
+        _byteQuotaCount = prefixes.Sum(ByteQuotasOf);
+        LinkParents(0, []);
+        _users = new(Array.ConvertAll(users, static own => own.User), users);
+        _default = DefaultOf(_users.Find(""));
+        _limits = _users.Map(WithDefaults);
     }
 
     public static QuotaState Empty { get; } = new([], []);
@@ -72,20 +51,20 @@ public sealed class QuotaState
     /// <summary>
     /// The user quotas as they were set, sorted by the UTF-8 bytes of the names. The default comes first.
     /// </summary>
-    public IReadOnlyList<UserQuota> Users => _users;
+    public IReadOnlyList<UserQuota> Users => _users.Items;
 
     /// <summary>The quotas of all prefixes, then those of all users.</summary>
-    public IEnumerable<Quota> All => _prefixes.Select(static use => (Quota)use.Quota).Concat(_users);
+    public IEnumerable<Quota> All => _prefixes.Select(static use => (Quota)use.Quota).Concat(Users);
 
-    public int Count => _prefixes.Length + _users.Length;
+    public int Count => _prefixes.Length + Users.Count;
 
-    public bool HasByteQuota { get; }
+    public bool HasByteQuota => _byteQuotaCount > 0;
 
     /// <summary>
     /// The effective limits for a user without the root role. Limits that the user's own quota does not set come from
     /// the default quota.
     /// </summary>
-    public UserQuota LimitsOf(string user) => _limits.GetValueOrDefault(user, _default);
+    public UserQuota LimitsOf(string user) => _limits.Find(user) ?? _default;
 
     /// <summary>
     /// Returns how much work (roughly, keys plus KiB examined) one transaction of a non-root user is guaranteed to be
@@ -98,7 +77,7 @@ public sealed class QuotaState
     /// <returns>
     /// The user's own <c>UserQuota.WorkMax</c>, or else that of the default quota; null if neither is set.
     /// </returns>
-    internal long? FindWorkQuota(string user) => _work.GetValueOrDefault(user) ?? _work.GetValueOrDefault("");
+    internal long? FindWorkQuota(string user) => _users.Find(user)?.WorkMax ?? _users.Find("")?.WorkMax;
 
     /// <summary>Whether every matching quota allows a new key with a value of this length. Thread-safe.</summary>
     public bool HasRoomFor(ReadOnlySpan<byte> key, int valueLength)
@@ -136,21 +115,50 @@ public sealed class QuotaState
 
     internal bool Contains(Quota quota) => quota is PrefixQuota storage
         ? FindExactly(storage.Prefix.Span) is not null
-        : _limits.ContainsKey(((UserQuota)quota).User);
+        : _users.Find(((UserQuota)quota).User) is not null;
 
     internal QuotaState With(PrefixUse use)
     {
-        var after = CountUpTo(use.Quota.Prefix.Span);
-        var before = _prefixes.AsSpan(0, Contains(use.Quota) ? after - 1 : after);
-        return new(use.Quota.HasLimit ? [.. before, use, .. _prefixes[after..]] : [.. before, .. _prefixes[after..]],
-            _users);
+        var end = CountUpTo(use.Prefix);
+        var old = FindExactly(use.Prefix);
+        var start = old is null ? end : end - 1;
+        PrefixUse[] added = use.Quota.HasLimit ? [use] : [];
+        var next = (QuotaState)MemberwiseClone();
+        next._prefixes = [.. _prefixes.AsSpan(0, start), .. added, .. _prefixes.AsSpan(end)];
+        next._common = [.. CommonOf(next._prefixes)];
+        next._heads = next._common.AsSpan().SequenceEqual(_common)
+            ? [.. _heads.AsSpan(0, start), .. Array.ConvertAll(added, one => HeadOf(one.Prefix)), .. _heads.AsSpan(end)]
+            : Array.ConvertAll(next._prefixes, one => next.HeadOf(one.Prefix));
+        next._byteQuotaCount += ByteQuotasOf(use) - ByteQuotasOf(old);
+        next.LinkParents(start, use.Prefix);
+        return next;
     }
 
-    internal QuotaState With(UserQuota quota) => new(_prefixes,
-    [
-        .. _users.Where(other => other.User != quota.User).Concat(quota.HasLimit ? [quota] : [])
-            .OrderBy(static other => other.Id, ByteArrayOrder.Instance),
-    ]);
+    internal QuotaState With(UserQuota quota)
+    {
+        var own = quota.HasLimit ? quota : null;
+        var next = (QuotaState)MemberwiseClone();
+        next._users = _users.Set(quota.User, own);
+        if (quota.User.Length == 0)
+        {
+            next._default = DefaultOf(own);
+            next._limits = next._users.Map(next.WithDefaults);
+        }
+        else
+        {
+            next._limits = _limits.Set(quota.User, own is null ? null : WithDefaults(own));
+        }
+
+        return next;
+    }
+
+    private static UserQuota DefaultOf(UserQuota? set) =>
+        (set ?? new UserQuota("")) with { WorkMax = set?.WorkMax ?? UserQuota.WorkDefault };
+
+    private static int ByteQuotasOf(PrefixUse? use) => use?.Quota.BytesMax is null ? 0 : 1;
+
+    private static ReadOnlySpan<byte> CommonOf(PrefixUse[] sorted) =>
+        sorted is [var first, ..] ? first.Prefix[..first.Prefix.CommonPrefixLength(sorted[^1].Prefix)] : [];
 
     /// <summary>
     /// Finds the quota with the longest prefix that matches a key. <paramref name="use"/> must be the last quota whose
@@ -167,6 +175,23 @@ public sealed class QuotaState
 
         return use;
     }
+
+    /// <summary>Sets the parents of the quotas under a prefix, the first of which is at the given index.</summary>
+    private void LinkParents(int start, ReadOnlySpan<byte> prefix)
+    {
+        for (var i = start; i < _prefixes.Length && _prefixes[i].Prefix.StartsWith(prefix); i++)
+        {
+            _prefixes[i].Parent = i == 0 ? null : Enclosing(_prefixes[i - 1], _prefixes[i].Prefix);
+        }
+    }
+
+    private UserQuota WithDefaults(UserQuota own) => new(own.User)
+    {
+        LeasesMax = own.LeasesMax ?? _default.LeasesMax,
+        WatchersMax = own.WatchersMax ?? _default.WatchersMax,
+        RequestsPerSecondMax = own.RequestsPerSecondMax ?? _default.RequestsPerSecondMax,
+        WorkMax = own.WorkMax ?? _default.WorkMax,
+    };
 
     /// <summary>Returns the number of quota prefixes that sort before the key or are equal to it.</summary>
     private int CountUpTo(ReadOnlySpan<byte> key)
