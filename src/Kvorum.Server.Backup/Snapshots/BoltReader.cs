@@ -9,6 +9,9 @@ namespace Kvorum.Server.Etcd.Snapshots;
 /// </summary>
 internal sealed class BoltReader
 {
+    /// <summary>The length that includes both meta pages' content, at any page size.</summary>
+    public const int MetaEndMax = PageBytesMax + BoltFormat.PageHeaderBytes + BoltFormat.MetaBytes;
+
     private const int PageBytesMin = 1 << 10;
     private const int PageBytesMax = 1 << 16;
 
@@ -31,7 +34,7 @@ internal sealed class BoltReader
     {
         _path = path;
         _file = file.SafeFileHandle;
-        (_pageBytes, _extent) = ReadMeta() ?? throw new InvalidDataException(
+        (_pageBytes, _extent) = ReadMeta(_file) ?? throw new InvalidDataException(
             $"{path}: expected a snapshot of etcd, found "
             + $"{SnapshotFormat.Describe(SnapshotFormat.HeadOf(file), path)}.");
     }
@@ -41,6 +44,9 @@ internal sealed class BoltReader
 
     /// <summary>The bytes read so far. A page that is read twice counts twice.</summary>
     public long BytesRead { get; private set; }
+
+    /// <summary>Whether a file begins as a database. Its first <see cref="MetaEndMax"/> bytes decide that.</summary>
+    public static bool HasMeta(FileStream file) => ReadMeta(file.SafeFileHandle) is not null;
 
     /// <summary>Returns a bucket's rows in key order; none if the bucket does not exist.</summary>
     /// <exception cref="InvalidDataException">The file is damaged.</exception>
@@ -85,7 +91,7 @@ internal sealed class BoltReader
     /// Reads the newest intact one of the file's two meta pages. The offset of the second meta page depends on the page
     /// size, which is not known yet, so every possible page size is tried.
     /// </summary>
-    private (int PageBytes, BoltExtent Extent)? ReadMeta()
+    private static (int PageBytes, BoltExtent Extent)? ReadMeta(SafeFileHandle file)
     {
         (int PageBytes, BoltExtent Extent, ulong Transaction)? newest = null;
         for (var pageBytes = PageBytesMin; pageBytes <= PageBytesMax; pageBytes *= 2)
@@ -93,7 +99,7 @@ internal sealed class BoltReader
             foreach (var offset in new[] { 0, pageBytes })
             {
                 var meta = new byte[BoltFormat.PageHeaderBytes + BoltFormat.MetaBytes];
-                if (RandomAccess.Read(_file, meta, offset) == meta.Length
+                if (RandomAccess.Read(file, meta, offset) == meta.Length
                     && BoltFormat.TryReadMeta(meta, out var size, out var extent, out var transaction)
                     && size == pageBytes && (newest is null || transaction > newest.Value.Transaction))
                 {

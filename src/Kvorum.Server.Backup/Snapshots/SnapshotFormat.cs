@@ -21,6 +21,8 @@ internal static class SnapshotFormat
 
     public static bool IsTar(ReadOnlySpan<byte> head) => head.Length == HeadBytes && head[257..].StartsWith("ustar"u8);
 
+    public static bool IsArchive(ReadOnlySpan<byte> head) => IsGzip(head) || IsZip(head) || IsTar(head);
+
     /// <summary>
     /// Returns text for an error message that says what a file is, given that it is not a database. Adds advice where
     /// possible.

@@ -219,6 +219,10 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         }
     }
 
+    /// <summary>
+    /// Copies a stream to a temporary file. If it is neither a database nor an archive, only its first bytes are
+    /// copied, which suffice to refuse it and to say what it is.
+    /// </summary>
     private FileStream Spool(ReadOnlySpan<byte> head, Stream rest)
     {
         var scratch = Path.Combine(scratchPath, $".kvorum-unpack-{Guid.NewGuid():N}");
@@ -228,7 +232,12 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
             File.Delete(scratch);
             file.Write(head);
             var buffer = new byte[1 << 20];
-            while (Wait(rest.ReadAsync(buffer, 0, buffer.Length, cancel)) is > 0 and var count)
+            var first = buffer.AsMemory(0, BoltReader.MetaEndMax);
+            var read = Wait(rest.ReadAtLeastAsync(first, first.Length, throwOnEndOfStream: false, cancel).AsTask());
+            file.Write(buffer, 0, read);
+            file.Flush();
+            var isWanted = BoltReader.HasMeta(file) || SnapshotFormat.IsArchive(SnapshotFormat.HeadOf(file));
+            while (isWanted && Wait(rest.ReadAsync(buffer, 0, buffer.Length, cancel)) is > 0 and var count)
             {
                 file.Write(buffer, 0, count);
                 if (file.Position > UnpackedBytesMax)
