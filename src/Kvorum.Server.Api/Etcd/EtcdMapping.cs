@@ -204,7 +204,7 @@ internal static class EtcdMapping
         var operations = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));
         if (operations > operationsMax || depth > Txn.DepthMax)
         {
-            throw EtcdErrors.TooManyOperations();
+            throw operations > operationsMax ? EtcdErrors.TooManyOperations() : EtcdErrors.NestedTooDeeply();
         }
 
         var compares = new Compare[request.Compare.Count];

@@ -33,6 +33,10 @@ internal static class EtcdErrors
 
     public static GrpcException TooManyOperations() => Invalid("etcdserver: too many operations in txn request");
 
+    /// <summary>etcd has no such limit, and therefore no text for it.</summary>
+    public static GrpcException NestedTooDeeply() =>
+        Invalid($"transaction: expected at most {Kv.Txn.DepthMax} levels, found more");
+
     public static GrpcException DuplicateKey() => Invalid("etcdserver: duplicate key given in txn request");
 
     public static GrpcException RequestTooLarge() => Invalid("etcdserver: request is too large");

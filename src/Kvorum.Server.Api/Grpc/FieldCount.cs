@@ -17,8 +17,23 @@ internal static class FieldCount
     /// Counts a message's fields, including nested ones. It does not reject malformed input; the parser does that
     /// afterwards.
     /// </summary>
-    public static long Of(ReadOnlySequence<byte> message, MessageDescriptor type, int depth = 0)
+    public static long Of(ReadOnlySequence<byte> message, MessageDescriptor type)
     {
+        var deepest = 0;
+        return Of(message, type, depth: 0, ref deepest);
+    }
+
+    /// <summary>Whether a message is nested more deeply than the parser allows.</summary>
+    public static bool IsTooDeep(ReadOnlySequence<byte> message, MessageDescriptor type)
+    {
+        var deepest = 0;
+        _ = Of(message, type, depth: 0, ref deepest);
+        return deepest > DepthMax;
+    }
+
+    private static long Of(ReadOnlySequence<byte> message, MessageDescriptor type, int depth, ref int deepest)
+    {
+        deepest = Math.Max(deepest, depth);
         var reader = new SequenceReader<byte>(message);
         var count = 0L;
         while (!reader.End && depth <= DepthMax)
@@ -38,7 +53,7 @@ internal static class FieldCount
             count += 1 + type.FindFieldByNumber(WireFormat.GetTagFieldNumber(tag)) switch
             {
                 { FieldType: FieldType.Message } field =>
-                    Of(message.Slice(reader.Position, length), field.MessageType, depth + 1),
+                    Of(message.Slice(reader.Position, length), field.MessageType, depth + 1, ref deepest),
                 // A packed field has at most one item per byte.
                 { IsRepeated: true, FieldType: not (FieldType.Bytes or FieldType.String) } => length,
                 _ => 0,

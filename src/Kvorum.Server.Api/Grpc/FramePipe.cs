@@ -162,7 +162,15 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         }
 
         LargeArray.KeepHeadroom(message.Length);
-        return LargeArray.Retry(static input => GrpcFraming.Parse(input.parser, input.message), (parser, message));
+        try
+        {
+            return LargeArray.Retry(static input => GrpcFraming.Parse(input.parser, input.message), (parser, message));
+        }
+        catch (GrpcException) when (typeof(TRequest) == typeof(Protocol.Etcd.TxnRequest)
+            && FieldCount.IsTooDeep(message, Protocol.Etcd.TxnRequest.Descriptor))
+        {
+            throw EtcdErrors.NestedTooDeeply();
+        }
     }
 
     private static GrpcException NotOneMessage(string found) =>

@@ -24,6 +24,8 @@ public sealed class LimitsPageTests
         $"| a key | {Size(KvLimits.KeyBytesMax)} |",
         $"a value | {Size(RequestLimits.Default.RequestBytes)} by default",
         $"transaction | {RequestLimits.Default.TxnOperations} by default",
+        $"all levels together | {Txn.OperationsTotalMax}, or",
+        $"including the outermost | {Txn.DepthMax} |",
         $"(up to {Size(CommandLimits.Ceiling.ValueBytes)} and *H*/{Constant("RequestLimits.MemoryDivisor")})",
         $"`--max-txn-ops` (up to {CommandLimits.Ceiling.TxnOperations})",
         $"A list is one value of at most {Size(KvLimits.ValueBytesMax)}.",

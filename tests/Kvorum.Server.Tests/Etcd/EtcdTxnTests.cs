@@ -27,6 +27,22 @@ public class EtcdTxnTests(EtcdNodeFixture node)
         Assert.Equal(tooMany, await FailureOfAsync(_etcd.TxnAsync(Nested(127))));
     }
 
+    [Theory]
+    [InlineData(17)]
+    [InlineData(50)]
+    [InlineData(51)]
+    [InlineData(200)]
+    public async Task A_transaction_of_more_than_16_levels_is_refused_for_its_depth(int levels)
+    {
+        static TxnRequest Nested(int levels) => Then(levels == 1 ? Put("4.1/deep", "x") : Nest(Nested(levels - 1)));
+
+        await _etcd.TxnAsync(Nested(16));
+
+        Assert.Equal(
+            (GrpcStatusCode.InvalidArgument, "transaction: expected at most 16 levels, found more"),
+            await FailureOfAsync(_etcd.TxnAsync(Nested(levels))));
+    }
+
     [Fact]
     public async Task Empty_keys_and_operations_are_refused()
     {
