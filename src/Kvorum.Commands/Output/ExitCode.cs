@@ -40,13 +40,14 @@ internal static class ExitCode
 }
 
 /// <summary>Invalid arguments or settings. The command has not attempted anything.</summary>
-internal sealed class UsageException(string message, Exception? inner = null) : Exception(message, inner)
+internal sealed class UsageException(string message, Exception? inner = null)
+    : Exception(MessageLimits.Apply(message), inner)
 {
     /// <summary>
     /// A shorter message about a malformed transaction, for the interactive shell to show. It omits the position and
     /// the hints, which make sense only for a transaction that is read from stdin.
     /// </summary>
-    public string? Problem { get; init; }
+    public string? Problem { get; init => field = value is null ? null : MessageLimits.Apply(value); }
 }
 
 /// <summary>Ends a command with a message and an <see cref="ExitCode"/>.</summary>

@@ -16,7 +16,7 @@ internal static class EtcdValues
             {
                 // Show only the names, because an option of --auth-token may hold a secret.
                 var names = unknown.Select(item => SettingText.Shown(item.Split('=')[0]));
-                warnings.Add($"--{key}: ignoring {string.Join(", ", names)} ({value.Source})");
+                warnings.Add(MessageLimits.Apply($"--{key}: ignoring {string.Join(", ", names)} ({value.Source})"));
                 Replace(key, string.Join(',', ItemsOf(text).Except(unknown)) is [_, ..] rest ? rest : null);
                 continue;
             }

@@ -9,7 +9,12 @@ namespace Kvorum.Commands.Serve;
 /// </param>
 internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<string> warnings, List<string> errors)
 {
+    /// <summary>The most wrong or repeated keys that are named. Further ones are only counted.</summary>
+    public const int ReportsMax = 20;
+
     private const string ExpectedValue = "a string, number, boolean or list of strings";
+
+    private int _reports;
 
     /// <summary>The settings of each node in the file. Set by <see cref="ReadInto"/>.</summary>
     public IReadOnlyList<(string Name, Dictionary<string, GivenSetting> Settings)> Nodes { get; private set; } = [];
@@ -39,6 +44,12 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         {
             errors.Add($"--config-file: cannot read '{path}': {e.Message}");
         }
+
+        if (_reports > ReportsMax)
+        {
+            (isOfEtcd ? warnings : errors).Add(
+                $"--config-file: '{path}' has {_reports - ReportsMax} more such problems. Is it the right file?");
+        }
     }
 
     private static bool IsSection(string key) =>
@@ -64,6 +75,8 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         "no" or "n" or "off" or "false" => "false",
         _ => value,
     };
+
+    private static string Shown(string key) => $"'{UserInputText.Excerpt(key)}'";
 
     private SettingsNode ReadRoot()
     {
@@ -139,7 +152,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         {
             if (!seen.Add(NameOf(key)))
             {
-                Report($"expected each key once, found '{key}' twice in {location}", "the last one counts");
+                Report($"expected each key once, found {Shown(key)} twice in {location}", "the last one counts");
             }
 
             Add(key, value, location, given);
@@ -173,11 +186,10 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
             || (isOfEtcd && EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete))
         {
             var expected = key.StartsWith('-') ? "setting names without leading dashes" : "the name of a setting";
-            var hint = Suggestion.Nearest(key, ServeSettingsTable.All.Select(one => one.Name)) is { } meant
-                ? $"did you mean '{meant}'? "
-                : "";
+            var names = _reports < ReportsMax ? ServeSettingsTable.All.Select(one => one.Name) : [];
+            var hint = Suggestion.Nearest(key, names) is { } meant ? $"did you mean '{meant}'? " : "";
             Report(
-                $"expected {expected}, found '{key}' in {location}; {hint}'kvorum serve --help' lists them",
+                $"expected {expected}, found {Shown(key)} in {location}; {hint}'kvorum serve --help' lists them",
                 "it is ignored");
         }
         else if (!value.IsEmpty)
@@ -192,6 +204,11 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
 
     private void Report(string problem, string remedy)
     {
+        if (++_reports > ReportsMax)
+        {
+            return;
+        }
+
         if (isOfEtcd)
         {
             warnings.Add($"--config-file: {problem}. As in etcd, {remedy}.");

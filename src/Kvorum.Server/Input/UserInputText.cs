@@ -8,6 +8,9 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class UserInputText
 {
+    /// <summary>The longest value that is quoted whole. It fits the URLs of the largest cluster.</summary>
+    public const int QuotedLengthMax = 2_000;
+
     private const string OpeningQuotes = "\"'“‘„";
     private const string ClosingQuotes = "\"'”’“";
 
@@ -35,8 +38,23 @@ internal static class UserInputText
         return rest.ToString();
     }
 
-    /// <summary>Quotes a value for a message, on one line and escaped unambiguously.</summary>
-    public static string Quote(string text) => $"'{Escape(text.Replace(@"\", @"\\", StringComparison.Ordinal))}'";
+    /// <summary>Quotes a value for a message, on one line, escaped unambiguously, and shortened if necessary.</summary>
+    public static string Quote(string text) =>
+        $"'{Escape(Shorten(text, QuotedLengthMax).Replace(@"\", @"\\", StringComparison.Ordinal))}'";
+
+    /// <summary>Keeps the start and the end of a long text, and says how much is omitted between them.</summary>
+    public static string Shorten(string text, int lengthMax)
+    {
+        if (text.Length <= lengthMax)
+        {
+            return text;
+        }
+
+        var kept = lengthMax / 4;
+        var from = char.IsLowSurrogate(text[kept]) ? kept - 1 : kept;
+        var to = text.Length - (char.IsLowSurrogate(text[^kept]) ? kept - 1 : kept);
+        return $"{text[..from]}[{to - from} characters omitted]{text[to..]}";
+    }
 
     /// <summary>
     /// Replaces invisible characters and terminal control characters with escapes such as \r or \u00a0.
