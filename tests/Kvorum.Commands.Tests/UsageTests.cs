@@ -101,6 +101,42 @@ public sealed class UsageTests
     }
 
     [Theory]
+    [InlineData(FittedTable.PartRowsMax - 1, 0)]
+    [InlineData(FittedTable.PartRowsMax, 1)]
+    [InlineData(2 * FittedTable.PartRowsMax, 2)]
+    public void A_long_table_is_printed_in_parts_with_one_heading_and_the_same_columns(int rows, int earlyParts)
+    {
+        using var text = new StringWriter { NewLine = "\n" };
+        var console = AnsiConsole.Create(new() { Out = new AnsiConsoleOutput(text), Ansi = AnsiSupport.No });
+        console.Profile.Width = 40;
+        var table = new FittedTable(["NAME", "ID", "VALUE"], console).Optional("ID");
+        var names = Enumerable.Range(0, rows).Select(i => i == 0 ? "longest" : $"{i}").ToList();
+
+        names.ForEach(name => table.AddRow(new Text(name), new Text(name == "1" ? new('7', 40) : "7"), new Text("x")));
+        Assert.Equal(earlyParts * FittedTable.PartRowsMax, text.ToString().Count('\n'));
+        console.Write(table);
+
+        Assert.Equal(
+            ["NAME     VALUE", .. names.Select(name => $"{name,-9}x"), "Widen the terminal to see ID.", ""],
+            text.ToString().Split('\n'));
+    }
+
+    [Fact]
+    public void A_long_JSON_document_is_printed_in_parts()
+    {
+        string[] items = [.. Enumerable.Range(0, 20_000).Select(i => $"漢字 {i}"), new('x', 100_000)];
+        using var text = new StringWriter();
+
+        OutputFormat.PrintDocument(text, json =>
+        {
+            items.ToJson().WriteTo(json);
+            Assert.InRange(json.BytesCommitted, 20_000 * 12, long.MaxValue);
+        });
+
+        Assert.Equal(OutputFormat.Document(items.ToJson()) + Environment.NewLine, text.ToString());
+    }
+
+    [Theory]
     [InlineData("put a 1 and del b", "0: put a, delete b; ")]
     [InlineData("""if mod("my key") = "0" and value("b") = "and" then put a "then" else get a""", "2: put a; get a")]
     [InlineData("""if mod("a") > "0" else put a 1""", "1: ; put a")]

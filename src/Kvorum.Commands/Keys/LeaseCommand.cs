@@ -184,13 +184,20 @@ internal static class LeaseCommand
         switch (format)
         {
             case OutputFormat.Json:
-                Console.WriteLine(OutputFormat.Document(new JsonObject
+                OutputFormat.PrintDocument(Console.Out, json =>
                 {
-                    ["lease"] = LeaseText.Of(lease.Id),
-                    ["ttl_seconds"] = Seconds(lease.Ttl),
-                    ["seconds_left"] = Seconds(lease.Left),
-                    ["keys"] = lease.Keys.Select(key => new JsonObject().With("key", key)).ToJson(),
-                }.WithOptional("user", user)));
+                    json.WriteStartObject();
+                    json.WriteString("lease", LeaseText.Of(lease.Id));
+                    json.WriteNumber("ttl_seconds", Seconds(lease.Ttl));
+                    json.WriteNumber("seconds_left", Seconds(lease.Left));
+                    json.WriteArray("keys", lease.Keys.Select(key => new JsonObject().With("key", key)));
+                    if (user is not null)
+                    {
+                        json.WriteString("user", user);
+                    }
+
+                    json.WriteEndObject();
+                });
                 break;
             case OutputFormat.Simple:
                 string[] cells =

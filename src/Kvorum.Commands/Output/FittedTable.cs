@@ -7,14 +7,28 @@ namespace Kvorum.Commands;
 /// A table without a frame. On a narrow terminal it hides optional columns, and then wraps the widest ones. In a pipe,
 /// every row is one complete line.
 /// </summary>
-internal sealed class FittedTable(string[] headings) : Renderable
+/// <remarks>
+/// A long table prints its earlier rows in parts while rows are added, and the caller prints the rest. The first part
+/// has the headings, and decides which columns are hidden. A later part may have wider columns.
+/// </remarks>
+/// <param name="output">Where the earlier parts go. Default: stdout.</param>
+internal sealed class FittedTable(string[] headings, IAnsiConsole? output = null) : Renderable
 {
+    /// <summary>The most rows that are held in memory, including the headings.</summary>
+    public const int PartRowsMax = 2_048;
+
     private const int Gap = 2;
 
     private readonly List<Text[]> _rows =
         [[.. headings.Select(heading => new Text(heading, new Style(decoration: Decoration.Bold)))]];
 
+    /// <summary>The width of the widest cell so far in each column that is not hidden.</summary>
+    private readonly Dictionary<int, int> _widths = Enumerable.Range(0, headings.Length).ToDictionary(i => i, _ => 0);
+
+    private readonly List<string> _hidden = [];
+
     private string[] _optional = [];
+    private bool _hasMore;
 
     /// <summary>Names the columns that may be hidden, the least important first.</summary>
     public FittedTable Optional(params string[] names)
@@ -23,20 +37,36 @@ internal sealed class FittedTable(string[] headings) : Renderable
         return this;
     }
 
-    public void AddRow(params IEnumerable<Text> cells) => _rows.Add([.. cells]);
+    public void AddRow(params IEnumerable<Text> cells)
+    {
+        if (_rows.Count == PartRowsMax)
+        {
+            _hasMore = true;
+            (output ?? Terminal.Output()).Write(this);
+            _hasMore = false;
+            _rows.Clear();
+        }
+
+        _rows.Add([.. cells]);
+    }
 
     protected override IEnumerable<Segment> Render(RenderOptions options, int maxWidth)
     {
-        var widths = Enumerable.Range(0, headings.Length).ToDictionary(column => column, column => _rows.Max(
-            row => ((IRenderable)row[column]).Measure(options, Terminal.WidthUnlimited).Max));
-        var hidden = new List<string>();
-        foreach (var name in _optional.TakeWhile(_ => IsTooWide()))
+        foreach (var (column, width) in _widths.ToArray())
         {
-            widths.Remove(Array.IndexOf(headings, name));
-            hidden.Add(name);
+            _widths[column] = Math.Max(
+                width, _rows.Max(row => ((IRenderable)row[column]).Measure(options, Terminal.WidthUnlimited).Max));
         }
 
-        while (IsTooWide() && widths.MaxBy(column => column.Value) is { Value: > 2 } widest)
+        foreach (var name in _optional.TakeWhile(_ => IsTooWide(_widths)))
+        {
+            _widths.Remove(Array.IndexOf(headings, name));
+            _hidden.Add(name);
+        }
+
+        _optional = [];
+        var widths = new Dictionary<int, int>(_widths);
+        while (IsTooWide(widths) && widths.MaxBy(column => column.Value) is { Value: > 2 } widest)
         {
             widths[widest.Key]--;
         }
@@ -44,10 +74,12 @@ internal sealed class FittedTable(string[] headings) : Renderable
         var columns = widths.OrderBy(column => column.Key).ToArray();
         var segments = _rows.SelectMany(row => Render(options, row, columns));
         IRenderable note = new Text(
-            $"Widen the terminal to see {string.Join(", ", hidden)}.", new Style(decoration: Decoration.Dim));
-        return hidden.Count == 0 ? segments : [.. segments, .. note.Render(options, maxWidth), Segment.LineBreak];
+            $"Widen the terminal to see {string.Join(", ", _hidden)}.", new Style(decoration: Decoration.Dim));
+        return _hidden.Count == 0 || _hasMore
+            ? segments
+            : [.. segments, .. note.Render(options, maxWidth), Segment.LineBreak];
 
-        bool IsTooWide() => widths.Values.Sum() + (Gap * (widths.Count - 1)) > maxWidth;
+        bool IsTooWide(Dictionary<int, int> shown) => shown.Values.Sum() + (Gap * (shown.Count - 1)) > maxWidth;
     }
 
     private static IEnumerable<Segment> Render(RenderOptions options, Text[] row, KeyValuePair<int, int>[] columns)

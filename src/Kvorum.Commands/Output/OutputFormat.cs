@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.CommandLine;
 using System.Text;
 using System.Text.Encodings.Web;
@@ -48,6 +49,18 @@ internal static class OutputFormat
     public static JsonObject ToJson<T>(this IEnumerable<T> items, Func<T, string> name, Func<T, JsonNode?> value) =>
         new(items.GroupBy(name, (key, same) => KeyValuePair.Create(key, value(same.Last()))));
 
+    /// <summary>Writes an array as a property, and holds only one of its items at a time.</summary>
+    public static void WriteArray(this Utf8JsonWriter json, string name, IEnumerable<JsonNode> items)
+    {
+        json.WriteStartArray(name);
+        foreach (var item in items)
+        {
+            item.WriteTo(json);
+        }
+
+        json.WriteEndArray();
+    }
+
     /// <summary>Adds a JSON property, unless its value is null.</summary>
     public static JsonObject WithOptional(this JsonObject json, string name, JsonNode? value)
     {
@@ -67,6 +80,17 @@ internal static class OutputFormat
 
     /// <summary>Formats an indented JSON document.</summary>
     public static string Document(Action<Utf8JsonWriter> write) => Text(write, isIndented: true);
+
+    /// <summary>Prints an indented JSON document while it is written, so that a long one needs little memory.</summary>
+    public static void PrintDocument(TextWriter output, Action<Utf8JsonWriter> write)
+    {
+        using (var json = new Utf8JsonWriter(new PrintingBuffer(output), WriterOptions(isIndented: true)))
+        {
+            write(json);
+        }
+
+        output.WriteLine();
+    }
 
     /// <summary>Formats a JSON value on one line, for commands that stream their output, such as 'watch'.</summary>
     public static string Line(JsonNode node) => Text(json => node.WriteTo(json), isIndented: false);
@@ -116,5 +140,17 @@ internal static class OutputFormat
         }
 
         return Encoding.UTF8.GetString(buffer.GetBuffer().AsSpan(0, (int)buffer.Length));
+    }
+
+    /// <summary>Prints what a JSON writer commits. It commits whole tokens, so no character is split.</summary>
+    private sealed class PrintingBuffer(TextWriter output) : IBufferWriter<byte>
+    {
+        private byte[] _bytes = new byte[16 << 10];
+
+        public void Advance(int count) => output.Write(Encoding.UTF8.GetString(_bytes, 0, count));
+
+        public Memory<byte> GetMemory(int sizeHint) => _bytes = sizeHint > _bytes.Length ? new byte[sizeHint] : _bytes;
+
+        public Span<byte> GetSpan(int sizeHint) => GetMemory(sizeHint).Span;
     }
 }

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text;
-using System.Text.Json.Nodes;
+using System.Text.Json;
 using System.Text.Unicode;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
@@ -93,7 +93,7 @@ internal static class TxnCommand
         switch (format)
         {
             case OutputFormat.Json:
-                Console.WriteLine(Json(result, done));
+                OutputFormat.PrintDocument(Console.Out, json => Write(json, result, done));
                 break;
             case OutputFormat.Simple:
                 Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{verdict}, {result.Revision}"));
@@ -132,18 +132,30 @@ internal static class TxnCommand
             _ => response.Items.Select(item => (string[])[step.Name, shown(item.Key), shown(item.Value)]),
         };
 
-    private static string Json(TransactionResult result, (TxnStep Step, StepResult Answer)[] done) =>
-        OutputFormat.Document(new JsonObject
-        {
-            ["succeeded"] = result.Succeeded,
-            ["revision"] = result.Revision,
-            ["results"] = done.Select(one => new JsonObject { [one.Step.Name] = Json(one.Step, one.Answer) }).ToJson(),
-        });
-
-    private static JsonObject Json(TxnStep step, StepResult done) => step.Kind switch
+    private static void Write(Utf8JsonWriter json, TransactionResult result, (TxnStep, StepResult)[] done)
     {
-        TxnStepKind.Delete => new() { ["deleted"] = done.DeletedCount },
-        TxnStepKind.Get => new() { ["items"] = done.Items.Select(item => KeyJson.Of(item, step.IsKeysOnly)).ToJson() },
-        _ => [],
-    };
+        json.WriteStartObject();
+        json.WriteBoolean("succeeded", result.Succeeded);
+        json.WriteNumber("revision", result.Revision);
+        json.WriteStartArray("results");
+        foreach (var (step, response) in done)
+        {
+            json.WriteStartObject();
+            json.WriteStartObject(step.Name);
+            if (step.Kind is TxnStepKind.Delete)
+            {
+                json.WriteNumber("deleted", response.DeletedCount);
+            }
+            else if (step.Kind is TxnStepKind.Get)
+            {
+                json.WriteArray("items", response.Items.Select(item => KeyJson.Of(item, step.IsKeysOnly)));
+            }
+
+            json.WriteEndObject();
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+        json.WriteEndObject();
+    }
 }
