@@ -63,6 +63,8 @@ internal sealed class RocksView(PublishedRocksState published) : IEngineView
     public long Count(in KeyRange range, long atRevision) =>
         Check(atRevision).Caches.Counter.Count(this, range, atRevision);
 
+    public bool KnowsCount(in KeyRange range) => Check(Revision).Caches.Counter.Knows(range, Revision);
+
     public bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {

@@ -59,7 +59,11 @@ public abstract class EngineCostTests
         const int Keys = 2_000;
         using var test = new TestMachine(engine: Open());
         Enumerable.Range(0, Keys).ToList().ForEach(i => test.Put($"q/{i:d4}", ""));
+        var first = RangeQuery.Prefix(Bytes("q/")) with { Limit = 1 };
+        Assert.InRange(Estimate(first), Keys, 2 * Keys);
         Assert.Equal(Keys, Count());
+        Assert.Equal(2, Estimate(first));
+        Assert.InRange(Estimate(first with { SortTarget = SortTarget.CreateRevision }), Keys, 2 * Keys);
         var published = test.Engine.Applied;
 
         for (var i = 1; i <= 20; i++)
@@ -76,9 +80,16 @@ public abstract class EngineCostTests
         Assert.Equal(1, Count());
         Assert.Null(test.Engine.FindNewestCount(KeyRange.Between("q/"u8, "q0"u8)));
 
+        long Estimate(RangeQuery range)
+        {
+            test.Machine.Publish();
+            using var view = test.Engine.OpenView();
+            var txn = new Txn([], [new() { Range = range }], []);
+            return WorkEstimate.Of(txn, view, QuotaState.Empty, long.MaxValue).Units;
+        }
+
         long Count()
         {
-            var first = RangeQuery.Prefix(Bytes("q/")) with { Limit = 1 };
             var txn = new Txn([], [new() { Put = new(Bytes("p"), default) }, new() { Range = first }], []);
             var result = test.Apply(txn);
             return Assert.IsType<TxnResult>(result.Detail).Results.OfType<RangeResult>().Single().Count;

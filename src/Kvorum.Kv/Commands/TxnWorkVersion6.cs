@@ -86,7 +86,7 @@ internal struct TxnWorkVersion6
                     Add(nested, kv);
                     break;
                 case { Range: { } range }:
-                    Add(kv, range.Key.Span, range.RangeEnd.Span, ValuesOf(range), range.AtRevision);
+                    Add(kv, range.Key.Span, range.RangeEnd.Span, ValuesOf(range), range.AtRevision, KeysOf(range));
                     break;
                 case { DeleteRange: { RangeEnd.IsEmpty: false } delete } when _countsDeletes:
                     Add(kv, delete.Key.Span, delete.RangeEnd.Span, 0);
@@ -107,9 +107,22 @@ internal struct TxnWorkVersion6
         : range is { HasLimit: true, IsSorted: false } ? range.Limit
         : long.MaxValue;
 
+    /// <summary>
+    /// The most keys that are charged for a read. In an estimate, a read of a range whose count is known stops at its
+    /// limit, as it will when it is applied.
+    /// </summary>
+    private readonly long KeysOf(RangeQuery range) => _estimatedOn is { } view
+        && range is { AtRevision: 0, RangeEnd.IsEmpty: false, Within: null, VisitMax: long.MaxValue }
+            and ({ CountOnly: true } or { HasLimit: true, IsSorted: false, IsFiltered: false })
+        && view.KnowsCount(Ranges.Of(range.Key.Span, range.RangeEnd.Span))
+            ? range.CountOnly ? 0 : range.Limit
+            : long.MaxValue;
+
     /// <summary>Adds the cost of accessing one key or range.</summary>
     /// <param name="values">The maximum number of rows in the range whose values the operation reads.</param>
-    private void Add(KvState kv, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, long values, long atRevision = 0)
+    private void Add(
+        KvState kv, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, long values, long atRevision = 0,
+        long keysMax = long.MaxValue)
     {
         _ranges += end.IsEmpty ? 0 : 1;
         if (Units > _max || (end.IsEmpty && values == 0))
@@ -117,7 +130,7 @@ internal struct TxnWorkVersion6
             return;
         }
 
-        var rows = new Rows(values, _max - Units);
+        var rows = new Rows(values, _max - Units, keysMax);
         if (atRevision > 0 && atRevision <= kv.Revision && atRevision >= kv.CompactedRevision)
         {
             new RangeQuery(key.ToArray(), end.ToArray()).Scan(kv.OpenHistory(), atRevision, ref rows);
@@ -134,7 +147,7 @@ internal struct TxnWorkVersion6
         _storedUnits += rows.Units;
     }
 
-    private struct Rows(long values, long max) : IRowVisitor
+    private struct Rows(long values, long max, long keysMax) : IRowVisitor
     {
         private long _keys;
         private long _bytes;
@@ -149,7 +162,7 @@ internal struct TxnWorkVersion6
                 _keys++;
             }
 
-            return Units <= max;
+            return Units <= max && _keys <= keysMax;
         }
     }
 }

@@ -266,6 +266,9 @@ public interface IEngineView : IDisposable
     /// <summary>The number of rows that <see cref="Scan"/> would visit.</summary>
     long Count(in KeyRange range, long atRevision) => KeyCounter.Scan(this, range, atRevision);
 
+    /// <summary>Whether <see cref="Count"/> needs no scan for this range at the view's revision.</summary>
+    bool KnowsCount(in KeyRange range) => false;
+
     /// <summary>Visits the live rows of a range as of a revision, in descending key order.</summary>
     /// <returns>False, with nothing visited, if the engine does not support backward scans.</returns>
     bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)

@@ -89,6 +89,20 @@ public sealed class KeyCounter(long revision)
         return sampler.Samples.Count;
     }
 
+    /// <summary>Whether exactly this range can be counted at a revision without a scan.</summary>
+    public bool Knows(in KeyRange range, long atRevision)
+    {
+        foreach (var samples in _ranges)
+        {
+            if (samples.IsOf(range))
+            {
+                return GrowthOf(range, samples.Revision, atRevision) is not null;
+            }
+        }
+
+        return false;
+    }
+
     /// <inheritdoc cref="IEngine.FindNewestCount"/>
     public long? FindNewest(in KeyRange range)
     {

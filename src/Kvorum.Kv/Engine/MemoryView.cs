@@ -59,6 +59,8 @@ internal sealed class MemoryView(PublishedState state) : IEngineView
     public long Count(in KeyRange range, long atRevision) =>
         Check(atRevision).Store.Counter.Count(this, range, atRevision);
 
+    public bool KnowsCount(in KeyRange range) => Check(Revision).Store.Counter.Knows(range, Revision);
+
     public bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
