@@ -55,7 +55,7 @@ tests:
   - name: resources
     interval: 1m
     input_series:
-      - { series: 'kvorum_store_size_bytes{job="good"}', values: 90x40 }
+      - { series: 'kvorum_store_live_bytes{job="good"}', values: 90x40 }
       - { series: 'etcd_server_quota_backend_bytes{job="good"}', values: 9223372036854775808x40 }
       - { series: 'kvorum_backup_age_seconds{job="good"}', values: 3000x40 }
       - { series: 'kvorum_backup_interval_seconds{job="good"}', values: 3600x40 }
@@ -67,7 +67,7 @@ tests:
       - { series: 'kvorum_store_size_bytes{job="history"}', values: 99x40 }
       - { series: 'kvorum_store_live_bytes{job="history"}', values: 50x40 }
       - { series: 'etcd_server_quota_backend_bytes{job="history"}', values: 100x40 }
-      - { series: 'kvorum_store_size_bytes{job="bad"}', values: 90x40 }
+      - { series: 'kvorum_store_live_bytes{job="bad"}', values: 90x40 }
       - { series: 'etcd_server_quota_backend_bytes{job="bad"}', values: 100x40 }
       - { series: 'kvorum_backup_age_seconds{job="bad"}', values: Inf+0x40 }
       - { series: 'kvorum_backup_interval_seconds{job="bad"}', values: 3600x40 }

@@ -67,8 +67,8 @@ groups:
         annotations:
           summary: "One log sync in 100 on {{ $labels.instance }} takes more than 250 ms."
       - alert: KvorumQuotaNearlyFull
-        # History may fill the rest. Releases 0.1 and 0.2 export only the total.
-        expr: (kvorum_store_live_bytes or kvorum_store_size_bytes) / etcd_server_quota_backend_bytes > 0.85
+        # History may fill the rest.
+        expr: kvorum_store_live_bytes / etcd_server_quota_backend_bytes > 0.85
         for: 5m
         labels: { severity: critical }
         annotations:

@@ -31,19 +31,9 @@ public sealed class MemberWaitTests
     [Fact]
     public Task A_follower_that_knows_no_lag_ends_the_wait() => PromoteAsync(List(false, match: null, behind: null));
 
-    [Theory]
-    [InlineData(null)]
-    [InlineData("too few voters would be up.")]
-    public Task A_release_without_the_field_is_asked_with_a_dry_run(string? lastRefusal) => PromoteAsync(
-        List(null), new ChangeResult(Refusal: "another change of the membership is under way."),
-        List(null), new ChangeResult(Refusal: lastRefusal));
-
     [Fact]
-    public async Task A_removal_lasts_only_while_a_change_is_reported()
-    {
-        await RunAsync(wait => wait.ForRemovalAsync("gone", Cancel), Wait.Usual, List(true), List(false));
-        await RunAsync(wait => wait.ForRemovalAsync("gone", Cancel), Wait.Usual, List(null));
-    }
+    public Task A_removal_lasts_only_while_a_change_is_reported() =>
+        RunAsync(wait => wait.ForRemovalAsync("gone", Cancel), Wait.Usual, List(true), List(false));
 
     [Fact]
     public async Task A_change_that_does_not_end_times_out_with_its_state()
@@ -53,15 +43,15 @@ public sealed class MemberWaitTests
         Assert.Contains("still in progress", error.Message, StringComparison.Ordinal);
     }
 
-    private static MembersReport List(bool? isChanging, ulong? match = 9, ulong? behind = 0, bool isConnected = true) =>
+    private static MembersReport List(bool isChanging, ulong? match = 9, ulong? behind = 0, bool isConnected = true) =>
         new("c1", "n1", "n1", 1, 2, 0,
             [new("n2", "02", "voter", false, null, [], isConnected, true, MatchIndex: match, EntriesBehind: behind)],
             ChangeInProgress: isChanging);
 
-    private static Task PromoteAsync(params object[] responses) =>
+    private static Task PromoteAsync(params MembersReport[] responses) =>
         RunAsync(wait => wait.ForVoterAsync("n2", null, Cancel), Wait.Usual, responses);
 
-    private static async Task RunAsync(Func<MemberWait, Task> wait, TimeSpan limit, params object[] responses)
+    private static async Task RunAsync(Func<MemberWait, Task> wait, TimeSpan limit, params MembersReport[] responses)
     {
         var requests = new ConcurrentQueue<string>();
         var builder = WebApplication.CreateEmptyBuilder(new());
@@ -77,8 +67,6 @@ public sealed class MemberWaitTests
 
         await wait(new MemberWait(new(client), limit));
 
-        Assert.Equal(
-            responses.Select(one => one is MembersReport ? "GET /v1/members" : "DELETE /v1/members/n2?dryRun=true"),
-            requests);
+        Assert.Equal(responses.Select(_ => "GET /v1/members"), requests);
     }
 }

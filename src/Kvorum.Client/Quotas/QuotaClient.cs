@@ -233,7 +233,7 @@ public sealed class QuotaClient
             : await _invoker.SendAsync(request, cancellationToken).ConfigureAwait(false);
         return response switch
         {
-            null or { Status: 404 } => throw Unimplemented("The server has no quotas: it is etcd, or an older Kvorum."),
+            null or { Status: 404 } => throw Unimplemented("The server has no quotas: it is not a Kvorum node."),
             { IsSuccess: true } => response,
             _ => throw new KvorumRefusedException(ReasonOf(response.Status).ToString(), response.Error)
             {

@@ -100,7 +100,7 @@ internal static class ListingCommands
             throw new CommandFailedException(
                 response.Status == 400 ? ExitCode.Usage : ExitCode.Failed,
                 response.Status == 404
-                    ? $"The server cannot list {what}: it is etcd, or Kvorum 0.3 or older."
+                    ? $"The server cannot list {what}: it is not a Kvorum node."
                     : response.Error);
         }
 

@@ -192,14 +192,14 @@ internal static class MemberCommand
 
     /// <summary>
     /// Returns a function that waits until the node is a voter. Returns null if there is nothing to wait for: the node
-    /// was already a voter, and no membership change can be in progress.
+    /// was already a voter, and no membership change is in progress.
     /// </summary>
     private static Func<Task<byte[]>>? VoterWait(
         MemberWait wait, byte[] response, string node, CancellationToken cancel)
     {
         var report = MembershipParser.Parse(response);
-        var mayBeInProgress = report.ChangeInProgress is not false && report.Find(node) is { Kind: "voter" };
-        return mayBeInProgress || !ChangeText.VotedBefore(response, node)
+        var isInProgress = report.ChangeInProgress && report.Find(node) is { Kind: "voter" };
+        return isInProgress || !ChangeText.VotedBefore(response, node)
             ? () => wait.ForVoterAsync(node, inPlaceOf: null, cancel)
             : null;
     }
@@ -243,7 +243,7 @@ internal static class MemberCommand
 
         Terminal.Output().Write(table);
         Console.WriteLine($"According to {report.Node}: {ChangeText.Voters(report)}.");
-        if (report.ChangeInProgress is true)
+        if (report.ChangeInProgress)
         {
             Console.WriteLine("A membership change is in progress. Do not stop a node until it has ended.");
         }

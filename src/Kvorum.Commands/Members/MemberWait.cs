@@ -10,13 +10,6 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
 {
     private const string InProgress = "the membership change is still in progress";
 
-    /// <summary>The errors with which a leader of release 0.4 or older refuses a change while it is busy.</summary>
-    private static readonly string[] BusyRefusals =
-    [
-        "another change of the membership is under way.", "the leader is new and has committed nothing yet.",
-        "leadership is being handed over.",
-    ];
-
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(1);
@@ -28,9 +21,9 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
 
     /// <summary>Waits until the node is a voter and <paramref name="inPlaceOf"/>, if given, has been removed.</summary>
     public Task<byte[]> ForVoterAsync(string name, string? inPlaceOf, CancellationToken cancel) => ForAsync(
-        async report =>
+        report =>
             report.Find(name) is { Kind: "voter" } voter && (inPlaceOf is null || report.Find(inPlaceOf) is null)
-                ? await PendingStepAsync(report, voter, cancel).ConfigureAwait(false)
+                ? PendingStep(report, voter)
                 : StateOf(report, name, inPlaceOf),
         (inPlaceOf is null ? $"{name} will be promoted" : $"{name} will replace {inPlaceOf}")
             + " once it catches up; see 'kvorum member list' for progress",
@@ -38,12 +31,12 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
 
     /// <summary>Waits until the node has been removed.</summary>
     public Task<byte[]> ForRemovalAsync(string name, CancellationToken cancel) => ForAsync(
-        report => Task.FromResult(report.Find(name) switch
+        report => report.Find(name) switch
         {
-            null => report.ChangeInProgress is true ? InProgress : null,
+            null => report.ChangeInProgress ? InProgress : null,
             { Kind: "leaving" } => $"{name} is leaving",
             _ => $"{name} is still a member",
-        }),
+        },
         $"the removal of {name} continues; see 'kvorum member list' for progress",
         cancel);
 
@@ -63,9 +56,9 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     /// node as a voter as soon as the change begins. But the promotion is complete only when the change is committed
     /// and the promoted node has stored it in its own log, which can happen after the commit.
     /// </summary>
-    private async Task<string?> PendingStepAsync(MembersReport report, MemberReport voter, CancellationToken cancel)
+    private string? PendingStep(MembersReport report, MemberReport voter)
     {
-        if (report.ChangeInProgress ?? await IsLeaderBusyAsync(voter.Name, cancel).ConfigureAwait(false))
+        if (report.ChangeInProgress)
         {
             return InProgress;
         }
@@ -76,29 +69,9 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
             : null;
     }
 
-    /// <summary>
-    /// Detects a membership change in progress by attempting a dry-run removal. Releases up to 0.4 reveal such a change
-    /// only by refusing another one.
-    /// </summary>
-    private async Task<bool> IsLeaderBusyAsync(string member, CancellationToken cancel)
-    {
-        try
-        {
-            var trial = await calls
-                .ChangeAsync(HttpMethod.Delete, MemberCalls.PathOf(member), isDryRun: true, null, cancel)
-                .ConfigureAwait(false);
-            return NodeResponse.Read<ChangeResult>(trial).Refusal is { } refusal && BusyRefusals.Contains(refusal);
-        }
-        catch (Exception e) when (e is CommandFailedException or KvorumRefusedException)
-        {
-            Console.Error.WriteLine($"Warning: the end of the change is not confirmed: {e.Message}");
-            return false;
-        }
-    }
-
     /// <param name="pendingOf">Describes the pending step, or returns null when the change is complete.</param>
     private async Task<byte[]> ForAsync(
-        Func<MembersReport, Task<string?>> pendingOf, string otherwise, CancellationToken cancel)
+        Func<MembersReport, string?> pendingOf, string otherwise, CancellationToken cancel)
     {
         while (true)
         {
@@ -106,7 +79,7 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
             try
             {
                 var (report, body) = await calls.ListAsync(cancel).ConfigureAwait(false);
-                if (await pendingOf(report).ConfigureAwait(false) is not { } pending)
+                if (pendingOf(report) is not { } pending)
                 {
                     return body;
                 }

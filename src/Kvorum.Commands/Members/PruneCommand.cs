@@ -48,7 +48,7 @@ internal static class PruneCommand
 
             // If a membership change is still in progress, wait for it. An earlier run of this command may have started
             // the last removal and then been interrupted.
-            if (!isDryRun && report.ChangeInProgress is true)
+            if (!isDryRun && report.ChangeInProgress)
             {
                 await new MemberWait(calls, WaitLimit).ForRemovalAsync(unwanted[^1], cancel).ConfigureAwait(false);
             }

@@ -22,37 +22,17 @@ internal static class UpgradeCommand
     private static Command Subcommand(string name, string description, RestRequest request) =>
         new Command(name, description).WithClient(async (parsed, cluster, cancel) =>
         {
-            var response = await SendAsync(cluster, request, cancel).ConfigureAwait(false);
+            var response = await cluster.SendAsync(request, cancel).ConfigureAwait(false);
+            if (response.Status == 404)
+            {
+                throw new CommandFailedException(
+                    ExitCode.Failed, "--endpoints: expected a Kvorum node, found etcd or another server.");
+            }
+
             MemberCalls.EnsureSuccess(response);
             Print(response.Body, parsed.Format());
             return ExitCode.Done;
         });
-
-    /// <summary>
-    /// Sends an upgrade request. A node that supports only cluster version 1 responds with 404, in which case the
-    /// request is sent again to a member with a newer build.
-    /// </summary>
-    private static async Task<RestResponse> SendAsync(
-        KvorumClient cluster, RestRequest request, CancellationToken cancel)
-    {
-        var response = await cluster.SendAsync(request, cancel).ConfigureAwait(false);
-        if (response.Status != 404)
-        {
-            return response;
-        }
-
-        var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, cluster.Options.Timeout, cancel)
-            .ConfigureAwait(false);
-        if (view.Answered.FirstOrDefault(one => one.SupportedVersion > Kv.ClusterVersion.Initial)?.Endpoint is { } url)
-        {
-            using var upgraded = new KvorumClient(cluster.Options with { Endpoints = [url] });
-            return await upgraded.SendAsync(request, cancel).ConfigureAwait(false);
-        }
-
-        var old = string.Join(", ", view.Answered.Select(node => node.Title));
-        return old.Length == 0 ? response : throw new CommandFailedException(
-            ExitCode.Failed, $"All reachable members support only cluster version 1: {old}. Upgrade them first.");
-    }
 
     private static void Print(byte[] body, string format)
     {

@@ -27,7 +27,7 @@ internal sealed class MigrationTarget(KvorumClient client)
         if (response.Status == 404)
         {
             throw new CommandFailedException(
-                ExitCode.Failed, "--endpoints: expected a Kvorum node with migrations, found an older one or etcd.");
+                ExitCode.Failed, "--endpoints: expected a Kvorum node, found etcd or another server.");
         }
 
         MemberCalls.EnsureSuccess(response);

@@ -8,8 +8,7 @@ namespace Kvorum.Harness.Verify;
 /// <summary>
 /// Runs one round's concurrent reads, writes and transactions under a key prefix, and records their history.
 /// </summary>
-internal sealed class KeyWorkload(
-    ProcessCluster cluster, RunStatistics statistics, string prefix, int rate, bool hasAllSizes)
+internal sealed class KeyWorkload(ProcessCluster cluster, RunStatistics statistics, string prefix, int rate)
 {
     /// <summary>
     /// The maximum number of operations per round. This also bounds the memory used by the recorded history, because
@@ -91,12 +90,10 @@ internal sealed class KeyWorkload(
         var otherList = lists + (1 - side);
         if (HasLargeValues && random.Next(4) == 0 && TryReserve(ref _largeValues, LargeValuesMax))
         {
-            const int Min = WatchEvent.VerbatimBytesMax;
-            var size = hasAllSizes ? SizeScale.Draw(random, Min, LargeBytesMax) : random.Next(Min, LargeBytesMax);
-            return Sized("large", size);
+            return Sized("large", SizeScale.Draw(random, WatchEvent.VerbatimBytesMax, LargeBytesMax));
         }
 
-        if (hasAllSizes && random.Next(10) == 0 && TryReserve(ref _sizedValues, SizedValuesMax))
+        if (random.Next(10) == 0 && TryReserve(ref _sizedValues, SizedValuesMax))
         {
             return Sized("sized", SizeScale.Draw(random, SizedBytesMin, WatchEvent.VerbatimBytesMax));
         }

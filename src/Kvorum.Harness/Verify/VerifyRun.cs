@@ -28,12 +28,6 @@ internal sealed class VerifyRun(
     private Exception? _failure;
     private long _checkedRevision = 1;
 
-    /// <summary>
-    /// Whether to test all value sizes. Upgrade runs do not, because release 0.2 fails on some sizes for reasons
-    /// unrelated to upgrading.
-    /// </summary>
-    private bool HasAllSizes => settings.OldProgram is null;
-
     /// <returns>The first anomaly or error; null if the run completed or was interrupted.</returns>
     public async Task<Exception?> RunAsync(Action<string> report)
     {
@@ -79,17 +73,13 @@ internal sealed class VerifyRun(
         _background.Add(GuardAsync(MonitorAsync()));
         await cluster.WaitUntilServingAsync(_cancel);
         _background.AddRange(_replicas.StartWatches(_cancel).Concat(_leases.Start()).Select(GuardAsync));
-        if (HasAllSizes)
-        {
-            await new SizeCheck(cluster, new Random(settings.Seed), _cancel).RunAsync();
-        }
-
+        await new SizeCheck(cluster, new Random(settings.Seed), _cancel).RunAsync();
         await _leases.KeepLongLockAsync(statistics.Elapsed);
         foreach (var fault in FaultSchedule.Of(settings, () => statistics.Elapsed))
         {
             var number = statistics.Rounds.Count + 1;
             var start = statistics.Elapsed;
-            _workload = new KeyWorkload(cluster, statistics, PrefixOf(number), settings.Rate, HasAllSizes);
+            _workload = new KeyWorkload(cluster, statistics, PrefixOf(number), settings.Rate);
             await InjectUnderLoadAsync(fault, _workload);
             var result = await CheckAsync(number, _workload);
             if (await _leases.KeepLongLockAsync(start) && fault is "upgrade" or "rollback")

@@ -17,7 +17,7 @@ internal sealed record BackupStatus(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsMissing { get; init; }
 
-    /// <summary>The size of <see cref="File"/>. Releases up to 0.4 do not report it.</summary>
+    /// <summary>The size of <see cref="File"/>.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? SizeBytes { get; init; }
 

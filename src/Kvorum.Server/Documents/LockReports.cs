@@ -68,7 +68,7 @@ internal sealed record ClientClaim(
 /// Whether only part of the queue was read. The counts are then lower bounds, and there may be an item older than
 /// <c>Oldest</c>.
 /// </param>
-/// <param name="Letters">The first few items of the dead-letter list. Nodes of release 0.4 do not report them.</param>
+/// <param name="Letters">The first few items of the dead-letter list.</param>
 internal sealed record QueueReport(
     EncodedBytes Name, long Depth, long Taken, long Delayed, long Dead, bool Partial, OldestItem? Oldest,
     IReadOnlyList<DeadItem>? Letters = null);

@@ -20,12 +20,11 @@ internal sealed record MemberReport(
 
 /// <summary>The membership as one node knows it: the response of <c>GET /v1/members</c>.</summary>
 /// <param name="Removed">The ids of former members; only the peer port reports them.</param>
-/// <param name="ChangeInProgress">Null from releases up to 0.4.</param>
 internal sealed record MembersReport(
     string ClusterId, string Node, string? Leader, ulong Term, int Quorum, int FailuresTolerated,
     IReadOnlyList<MemberReport> Members,
     [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<string>? Removed = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] bool? ChangeInProgress = null)
+    bool ChangeInProgress = false)
 {
     [JsonIgnore]
     public IEnumerable<string> Voters =>

@@ -161,12 +161,12 @@ internal sealed record NodeReport
 
     /// <summary>
     /// The active certificate restrictions, by flag name. The value is the number of entries for a revocation list, and
-    /// 1 for any other flag. Releases up to 0.3 do not send this field.
+    /// 1 for any other flag.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, long>? TlsChecks { get; set; }
 
-    /// <summary>The result of the node's self-check; null for releases 0.1 and 0.2.</summary>
+    /// <summary>The result of the node's self-check.</summary>
     [JsonPropertyName("health")]
     public SelfReport? SelfCheck { get; set; }
 
@@ -237,7 +237,7 @@ internal sealed record NodeReport
 
     /// <summary>
     /// Returns a copy of the report with the endpoint and the response timing filled in. Also escapes any text that
-    /// came from the mirror's Redis server, because nodes of earlier releases send that text unescaped.
+    /// came from the mirror's Redis server, because that text is untrusted.
     /// </summary>
     public NodeReport ReceivedFrom(Uri? endpoint, DateTimeOffset receivedAt, TimeSpan roundTrip) => this with
     {

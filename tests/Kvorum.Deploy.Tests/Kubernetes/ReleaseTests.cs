@@ -115,29 +115,6 @@ public sealed class ReleaseTests(ControlPlane plane)
 
     [Fact]
     [Trait("Campaign", "long")]
-    public async Task The_released_rollout_keeps_its_right_until_its_image_changes()
-    {
-        await plane.CreateNamespaceAsync("pinned");
-        using var released = await Chart.CheckOutAsync("0.4");
-        Assert.True(await MaySetStatusAsync(released.At(Chart.Folder), "--set=image.tag=old", "--kube-as-user="));
-
-        Assert.True(await MaySetStatusAsync(Chart.Folder, Chart.Open, "--kube-as-user="));
-        Assert.False(await MaySetStatusAsync(Chart.Folder, "--set=image.tag=new"));
-        Assert.False(await MaySetStatusAsync(Chart.Folder));
-
-        async Task<bool> MaySetStatusAsync(params string[] arguments)
-        {
-            var (code, output) = await plane.TryHelmAsync(
-                "pinned", ["upgrade", "--install", "--reuse-values", "kvorum", .. arguments]);
-            Assert.True(code == 0, output);
-            var role = await plane.SendAsync(
-                HttpMethod.Get, "/apis/rbac.authorization.k8s.io/v1/namespaces/pinned/roles/kvorum-rollout");
-            return role.Items("rules").Any(rule => $"{rule["resources"]?[0]}" == "statefulsets/status");
-        }
-    }
-
-    [Fact]
-    [Trait("Campaign", "long")]
     public async Task An_aliased_dependency_keeps_the_name_that_the_released_chart_gave_it()
     {
         await plane.CreateNamespaceAsync("parent");

@@ -48,19 +48,6 @@ affinity: { nodeAffinity: {{ toJson . }} }
 {{- end }}
 {{- end }}
 
-{{/* Not empty if the rollout keeps the image with which it may set the StatefulSet's status, as that of 0.4 must. */}}
-{{- define "kvorum.keepsStatusRight" -}}
-{{- $name := print (include "kvorum.name" .) "-rollout" }}
-{{- range (lookup "rbac.authorization.k8s.io/v1" "Role" .Release.Namespace $name).rules }}
-{{- if has "statefulsets/status" .resources }}
-{{- $live := lookup "apps/v1" "Deployment" $.Release.Namespace $name }}
-{{- range dig "spec" "template" "spec" "containers" list $live }}
-{{- if eq .image (include "kvorum.container" $ | fromYaml).image }}true{{ end }}
-{{- end }}
-{{- end }}
-{{- end }}
-{{- end }}
-
 {{/* A quota may require all four. 'helm upgrade --reuse-values' does not add the defaults of a newer chart. */}}
 {{- define "kvorum.commandResources" -}}
 {{- with .Values.commandResources }}

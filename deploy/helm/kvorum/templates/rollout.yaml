@@ -48,9 +48,6 @@ metadata:
   labels: {{ include "kvorum.labels" . }}
 rules:
   - { apiGroups: [apps], resources: [statefulsets], verbs: [get, patch], resourceNames: [{{ $members }}] }
-  {{- if include "kvorum.keepsStatusRight" . }}
-  - { apiGroups: [apps], resources: [statefulsets/status], verbs: [patch], resourceNames: [{{ $members }}] }
-  {{- end }}
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, delete]
