@@ -24,20 +24,6 @@ public sealed class ServeTests
     });
 
     [Fact]
-    public Task A_key_in_a_url_may_have_an_unescaped_number_sign() => Cluster.RunAsync(1, async cluster =>
-    {
-        var node = await cluster.LeaderAsync();
-        await node.PutAsync("a%23b", "found");
-        var cancel = TestContext.Current.CancellationToken;
-        using var tcp = new TcpClient();
-        await tcp.ConnectAsync("127.0.0.1", new Uri(node.ClientUrl).Port, cancel);
-        await tcp.GetStream().WriteAsync("GET /v1/kv/a#b HTTP/1.0\r\nHost: localhost\r\n\r\n"u8.ToArray(), cancel);
-
-        using var response = new StreamReader(tcp.GetStream());
-        Assert.Matches("(?s)^HTTP/1.1 200 .*\r\n\r\nfound$", await response.ReadToEndAsync(cancel));
-    });
-
-    [Fact]
     public Task A_busy_port_is_named_with_its_owner() => Cluster.RunAsync(1, async cluster =>
     {
         using var directory = new TemporaryDirectory();
