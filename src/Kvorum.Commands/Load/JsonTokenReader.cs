@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Load;
 
@@ -29,10 +30,10 @@ internal sealed class JsonTokenReader : IDisposable
         CommentHandling = JsonCommentHandling.Skip,
     });
 
-    /// <param name="file">A seekable stream in UTF-8, UTF-16 or UTF-32. It is rewound, and left open.</param>
+    /// <param name="file">A seekable stream of <see cref="SavedText"/>. It is rewound, and left open.</param>
     public JsonTokenReader(Stream file, int valueBytesMax = ValueBytesMax)
     {
-        var encoding = ReadEncoding(file);
+        var encoding = SavedText.SeekToText(file);
         _valueBytesMax = valueBytesMax;
         _isTranscoded = encoding is not UTF8Encoding;
         _utf8 = _isTranscoded ? Encoding.CreateTranscodingStream(file, encoding, Encoding.UTF8, leaveOpen: true) : file;
@@ -99,28 +100,6 @@ internal sealed class JsonTokenReader : IDisposable
         {
             _utf8.Dispose();
         }
-    }
-
-    /// <summary>
-    /// Detects the encoding and skips its byte order mark. Without such a mark, the positions of the zero bytes
-    /// identify the encoding, because JSON begins with an ASCII character.
-    /// </summary>
-    private static Encoding ReadEncoding(Stream file)
-    {
-        Span<byte> head = stackalloc byte[4];
-        file.Position = 0;
-        head = head[..file.ReadAtLeast(head, head.Length, throwOnEndOfStream: false)];
-        var isBigEndian = head is [0 or 0xFE, ..];
-        var encoding = head switch
-        {
-            [0, 0, _, _] or [_, _, 0, 0] =>
-                new UTF32Encoding(isBigEndian, byteOrderMark: true, throwOnInvalidCharacters: true),
-            [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] or [0, _, ..] or [_, 0, ..] =>
-                new UnicodeEncoding(isBigEndian, byteOrderMark: true, throwOnInvalidBytes: true),
-            _ => Encoding.UTF8,
-        };
-        file.Position = head.StartsWith(encoding.Preamble) ? encoding.Preamble.Length : 0;
-        return encoding;
     }
 
     private Utf8JsonReader CreateReader() => new(_buffer.AsSpan(_start.._end), _isAtEnd, _state);

@@ -18,7 +18,7 @@ internal static class PasswordFile
         path = path == "-" ? "/dev/stdin" : PathArgument.Read(source, path);
         try
         {
-            var lines = Decode(SavedText.ReadBytes(path, BytesMax)).Split('\r', '\n');
+            var lines = SavedText.Decode(SavedText.ReadBytes(path, BytesMax)).Split('\r', '\n');
             return lines.Where(line => !line.All(UserInputText.IsBlank)).ToArray() switch
             {
                 [var line] when UserInputText.IsBlank(line[0]) || UserInputText.IsBlank(line[^1])
@@ -33,18 +33,6 @@ internal static class PasswordFile
         catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
         {
             throw new UsageException($"{source}: cannot read {UserInputText.Quote(path)}: {e.Message.TrimEnd('.')}.");
-        }
-    }
-
-    private static string Decode(byte[] bytes)
-    {
-        try
-        {
-            return SavedText.Decode(bytes);
-        }
-        catch (FormatException)
-        {
-            throw new FormatException("expected UTF-8, or UTF-16 with a byte order mark");
         }
     }
 }

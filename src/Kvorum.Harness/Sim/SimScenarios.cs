@@ -1,4 +1,3 @@
-using System.Text;
 using Kvorum.Commands;
 using Kvorum.Server;
 using Kvorum.Simulator;
@@ -39,8 +38,8 @@ internal static class SimScenarios
         {
             // A file saved in a legacy code page still parses to the same plan, because non-ASCII characters can occur
             // only in titles and comments.
-            var bytes = SavedText.ToUtf8(SavedText.ReadBytes(nameOrFile, FileBytesMax));
-            var plan = ScenarioText.Parse(Encoding.UTF8.GetString(bytes.Span).ReplaceLineEndings("\n")).Plan;
+            using var reader = new StreamReader(new MemoryStream(SavedText.ReadBytes(nameOrFile, FileBytesMax)));
+            var plan = ScenarioText.Parse(reader.ReadToEnd().ReplaceLineEndings("\n")).Plan;
             MutantCatalog.SwitchOn(plan.Settings.Mutant);
             return plan;
         }

@@ -7,7 +7,8 @@ namespace Kvorum.Protocol.Tls;
 
 /// <summary>The content of a file of certificates or keys. Errors name the setting, the file and the cause.</summary>
 /// <remarks>
-/// The parser tolerates text around the blocks, byte order marks, any line endings, indentation and UTF-16.
+/// The parser tolerates text around the blocks, any line endings and indentation. A file without a byte order mark is
+/// read as Latin-1, so that neither a comment in another encoding nor DER data fails to decode.
 /// </remarks>
 public sealed record PemFile
 {
@@ -52,9 +53,9 @@ public sealed record PemFile
                 path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
             var bytes = new byte[(file.CanSeek ? Math.Min(file.Length, BytesMax) : BytesMax) + 1];
             var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-            var text = Encoding.Latin1.GetString(bytes, 0, count).Replace("\0", "", StringComparison.Ordinal);
+            using var reader = new StreamReader(new MemoryStream(bytes, 0, count), Encoding.Latin1);
             return count <= BytesMax
-                ? new PemFile(setting, shown, text)
+                ? new PemFile(setting, shown, reader.ReadToEnd())
                 : throw new ArgumentException($"{setting}: expected at most {BytesMax} bytes, found "
                     + $"{(file.CanSeek ? file.Length : "more")} in {shown}.");
         }

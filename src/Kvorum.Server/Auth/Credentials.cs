@@ -70,8 +70,7 @@ internal readonly struct Credentials(string? header, string? commonName)
     public (string Name, string Password) DecodeBasic()
     {
         Span<byte> bytes = stackalloc byte[LengthMax];
-        var encoded = Base64Text.ClearUnusedBits(Header?[BasicPrefix.Length..] ?? "");
-        return Convert.TryFromBase64String(encoded, bytes, out var length)
+        return Convert.TryFromBase64String(Header?[BasicPrefix.Length..] ?? "", bytes, out var length)
             && Encoding.UTF8.GetString(bytes[..length]).Split(':', 2) is [var name, var password]
                 ? (name, password)
                 : ("", "");

@@ -45,7 +45,7 @@ internal static class JsonInput
     {
         try
         {
-            return JsonDocument.Parse(SavedText.ToUtf8(body), Options);
+            return JsonDocument.Parse(SavedText.WithoutUtf8Mark(body), Options);
         }
         catch (InvalidOperationException e)
         {

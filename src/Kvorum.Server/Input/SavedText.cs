@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using System.Text.Unicode;
 
 namespace Kvorum.Server;
 
@@ -12,59 +11,40 @@ internal static class SavedText
     /// <summary>The size limit for a JSON settings file.</summary>
     public const int JsonBytesMax = 1 << 20;
 
-    /// <summary>
-    /// The encodings that are detected by their byte order mark. UTF-32 comes first, because its little-endian mark
-    /// begins with that of UTF-16.
-    /// </summary>
-    private static readonly Encoding[] WideEncodings =
-    [
-        new UTF32Encoding(bigEndian: false, byteOrderMark: true, throwOnInvalidCharacters: true),
-        new UTF32Encoding(bigEndian: true, byteOrderMark: true, throwOnInvalidCharacters: true),
-        new UnicodeEncoding(bigEndian: false, byteOrderMark: true, throwOnInvalidBytes: true),
-        new UnicodeEncoding(bigEndian: true, byteOrderMark: true, throwOnInvalidBytes: true),
-    ];
+    private static readonly Encoding Unmarked = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false);
 
     /// <summary>
-    /// Converts text to UTF-8 without a byte order mark. Invalid input is left unchanged for the parser to reject.
+    /// Moves a seekable stream to the start of its text, after any byte order mark, and returns its encoding. That
+    /// encoding throws on invalid bytes, which <see cref="StreamReader"/> itself would replace after a mark.
     /// </summary>
-    public static ReadOnlyMemory<byte> ToUtf8(ReadOnlyMemory<byte> bytes)
+    public static Encoding SeekToText(Stream file)
     {
+        file.Position = 0;
+        using var reader = new StreamReader(file, Unmarked, leaveOpen: true);
+        _ = reader.Peek();
+        file.Position = reader.CurrentEncoding.Preamble.Length;
+        return Encoding.GetEncoding(
+            reader.CurrentEncoding.CodePage, EncoderFallback.ExceptionFallback, DecoderFallback.ExceptionFallback);
+    }
+
+    /// <exception cref="FormatException">The bytes are not valid text. The message does not show them.</exception>
+    public static string Decode(ReadOnlyMemory<byte> bytes)
+    {
+        using var stream = new ReadOnlyMemoryStream(bytes);
+        var encoding = SeekToText(stream);
         try
         {
-            foreach (var encoding in WideEncodings)
-            {
-                if (bytes.Span.StartsWith(encoding.Preamble))
-                {
-                    return Encoding.UTF8.GetBytes(encoding.GetString(bytes.Span[encoding.Preamble.Length..]));
-                }
-            }
+            return encoding.GetString(bytes.Span[(int)stream.Position..]);
         }
         catch (DecoderFallbackException)
         {
-            return bytes;
+            throw new FormatException($"expected text in {encoding.WebName.ToUpperInvariant()}, found other bytes");
         }
-
-        return bytes.Span.StartsWith(Encoding.UTF8.Preamble) ? bytes[Encoding.UTF8.Preamble.Length..] : bytes;
     }
 
-    /// <exception cref="FormatException">The encoding is unknown; the message names the line and the byte.</exception>
-    public static string Decode(ReadOnlyMemory<byte> bytes)
-    {
-        var utf8 = ToUtf8(bytes).Span;
-        if (utf8 is [0, not 0, ..] or [not 0, 0, ..])
-        {
-            throw new FormatException("expected text in UTF-8, found UTF-16 without a byte order mark");
-        }
-
-        if (Utf8.IsValid(utf8))
-        {
-            return Encoding.UTF8.GetString(utf8);
-        }
-
-        _ = Utf8.ToUtf16(utf8, new char[utf8.Length], out var read, out _, replaceInvalidSequences: false);
-        throw new FormatException(
-            $"expected text in UTF-8, found the byte 0x{utf8[read]:x2} in line {utf8[..read].Count((byte)'\n') + 1}");
-    }
+    /// <summary>Skips the byte order mark of UTF-8, which <see cref="JsonDocument"/> refuses in memory.</summary>
+    public static ReadOnlyMemory<byte> WithoutUtf8Mark(ReadOnlyMemory<byte> bytes) =>
+        bytes.Span.StartsWith(Encoding.UTF8.Preamble) ? bytes[Encoding.UTF8.Preamble.Length..] : bytes;
 
     /// <summary>Reads a file or a pipe to its end.</summary>
     /// <exception cref="FormatException">It is a directory, or too large.</exception>

@@ -34,7 +34,8 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
                 path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
             var bytes = new byte[file.Length <= BytesMax ? file.Length : throw new IOException("It exceeds 4 MiB.")];
             file.ReadExactly(bytes);
-            return new(flag, path, Encoding.Latin1.GetString(SavedText.ToUtf8(bytes).Span));
+            using var reader = new StreamReader(new MemoryStream(bytes), Encoding.Latin1); // Latin-1 preserves DER.
+            return new(flag, path, reader.ReadToEnd());
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or NotSupportedException)
         {
@@ -50,7 +51,7 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
             var blocks = Content.Split("-----BEGIN X509 CRL-----")[1..];
             var lists = blocks.Length == 0
                 ? Split(Encoding.Latin1.GetBytes(Content))
-                : blocks.Select(block => Convert.FromBase64String(Base64Text.ClearUnusedBits(block.Split("-----")[0])));
+                : blocks.Select(block => Convert.FromBase64String(block.Split("-----")[0]));
             return [.. lists.SelectMany(EntriesOf)];
         }
         catch (Exception error) when (error is AsnContentException or FormatException or CryptographicException)

@@ -41,21 +41,26 @@ internal sealed class ArchiveKey(byte[] secret)
 
     private static byte[] Parse(byte[] content)
     {
-        // Treat a 32-byte file as a raw key only if it is not valid UTF-8. Random bytes are almost never valid UTF-8,
-        // so 32 bytes of text are probably a password or half of a hexadecimal key.
-        if (content.Length == KeyBytes && !System.Text.Unicode.Utf8.IsValid(SavedText.ToUtf8(content).Span))
+        string saved;
+        try
         {
-            return content;
+            saved = SavedText.Decode(content);
+        }
+        catch (FormatException)
+        {
+            // Only a file that is not text is a raw key. Random bytes are almost never valid text, so 32 bytes of text
+            // are probably a password or half of a hexadecimal key.
+            return content.Length == KeyBytes ? content : throw NoKey($"{content.Length} bytes that are not text");
         }
 
-        var saved = System.Text.Encoding.UTF8.GetString(SavedText.ToUtf8(content).Span);
         var text = string.Concat(UserInputText.Clean(saved).Where(letter => !char.IsWhiteSpace(letter)));
         var key = new byte[KeyBytes];
         return text.Length == 2 * KeyBytes && text.All(char.IsAsciiHexDigit) ? Convert.FromHexString(text)
             : Convert.TryFromBase64String(Base64Text.ClearUnusedBits(text), key, out var length) && length == KeyBytes
             ? key
-            : throw new FormatException(
-                "expected a key of 32 bytes in hexadecimal or base64, as 'openssl rand -hex 32' prints, found "
-                + (text.Length == 0 ? "an empty file" : $"{text.Length} other characters"));
+            : throw NoKey(text.Length == 0 ? "an empty file" : $"{text.Length} other characters");
+
+        static FormatException NoKey(string found) => new(
+            $"expected a key of 32 bytes in hexadecimal or base64, as 'openssl rand -hex 32' prints, found {found}");
     }
 }

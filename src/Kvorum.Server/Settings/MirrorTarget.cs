@@ -51,11 +51,17 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
     /// <exception cref="ArgumentException">The file cannot be read.</exception>
     public string? LoadPassword()
     {
+        if (PasswordPath is null)
+        {
+            return Password;
+        }
+
         try
         {
-            return PasswordPath is null
-                ? Password
-                : SavedText.Decode(SavedText.ReadBytes(PasswordPath, PasswordBytesMax)).TrimEnd('\r', '\n');
+            var password = SavedText.Decode(SavedText.ReadBytes(PasswordPath, PasswordBytesMax)).TrimEnd('\r', '\n');
+            return password.Contains('\0', StringComparison.Ordinal)
+                ? throw new FormatException("expected a password in UTF-8, found a zero byte")
+                : password;
         }
         catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
         {

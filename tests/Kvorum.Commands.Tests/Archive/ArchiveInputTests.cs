@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
@@ -8,8 +7,6 @@ namespace Kvorum.Commands.Tests.Archive;
 
 public sealed class ArchiveInputTests
 {
-    private const string Hex = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
-
     [Theory]
     [InlineData("10m ago", "2030-07-02T09:50:00Z")]
     [InlineData(" '10 minutes  AGO' ", "2030-07-02T09:50:00Z")]
@@ -102,29 +99,6 @@ public sealed class ArchiveInputTests
     [InlineData(":/etc/localtime")]
     public void UTC_needs_no_zone_file(string? variable) =>
         Assert.Equal(Parse("11:30"), PointInTime.Parse("--at", "9:30", new FallbackClock(), variable));
-
-    [Fact]
-    public void A_key_is_the_same_however_it_was_saved_and_a_bad_one_is_not_shown()
-    {
-        using var folder = new TemporaryDirectory();
-        var key = Convert.FromHexString(Hex);
-        byte[][] forms =
-        [
-            key, Encoding.UTF8.GetBytes($"{Hex.ToUpperInvariant()}\r\n"),
-            Encoding.UTF8.GetBytes($"{Convert.ToBase64String(key)[..^2]}9="), // Its last two bits belong to no byte.
-            [.. Encoding.Unicode.Preamble, .. Encoding.Unicode.GetBytes($"\"{Convert.ToBase64String(key)}\"\r\n")],
-        ];
-
-        Assert.All(forms, form => Assert.Equal(new ArchiveKey(key).Id, Read(form).Id));
-        var error = Assert.Throws<ArgumentException>(() => Read(Encoding.UTF8.GetBytes(Hex[..32])));
-        Assert.EndsWith("'openssl rand -hex 32' prints, found 32 other characters.", error.Message);
-
-        ArchiveKey Read(byte[] content)
-        {
-            File.WriteAllBytes(folder.At("key"), content);
-            return ArchiveKey.Read(folder.At("key"));
-        }
-    }
 
     [Theory]
     [InlineData("s3://id:hunter2@bucket/x", "AWS_ACCESS_KEY_ID")]

@@ -38,6 +38,8 @@ public sealed class CredentialTests : IDisposable
     [InlineData("root\ns3cret\n", "found 2")]
     [InlineData("s3cret \n", "white space")]
     [InlineData("s3cretä\n", "UTF-8")]
+    [InlineData("\u00ef\u00bb\u00bfs3cretä\n", "UTF-8")]
+    [InlineData("s\03\0", "control character")]
     public void An_unclear_password_file_is_rejected_without_its_content(string text, string cause)
     {
         File.WriteAllText(_directory.At("p"), text, Encoding.Latin1);

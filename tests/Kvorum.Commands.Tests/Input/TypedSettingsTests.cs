@@ -110,15 +110,19 @@ public sealed class TypedSettingsTests : IDisposable
     }
 
     [Theory]
-    [InlineData("{\n\"name\": \"ö\"}", "the byte 0xf6 in line 2")]
+    [InlineData("{\n\"name\": \"ö\"}", "expected text in UTF-8")]
+    [InlineData("\u00ef\u00bb\u00bf{\"name\": \"ö\"}", "expected text in UTF-8")]
+    [InlineData("\u00ff\u00fe{\0}", "expected text in UTF-16")]
     [InlineData("{\n\n\u00c2\u00a0}", @"'\u00a0' in line 3")]
-    [InlineData("{\0}\0", "UTF-16")]
+    [InlineData("{\0}\0", "in line 1")]
     [InlineData("{\"name\": \"\\ud800\"}", "surrogate")]
     public void An_unreadable_settings_file_is_refused_with_the_cause(string bytes, string expected)
     {
         var path = _directory.At("settings.json");
         File.WriteAllBytes(path, Encoding.Latin1.GetBytes(bytes));
-        Assert.Contains(expected, Assert.Throws<UsageException>(() => Read(("CONFIG_FILE", path))).Message);
+        var message = Assert.Throws<UsageException>(() => Read(("CONFIG_FILE", path))).Message;
+        Assert.Contains(expected, message);
+        Assert.Contains(path, message);
     }
 
     [Fact]
@@ -128,8 +132,16 @@ public sealed class TypedSettingsTests : IDisposable
             SavedForms.Of("# \"comment\ninsert a größe\nget a"),
             saved => Assert.Equal(["insert a größe", "get a"], Commands(saved)));
         Assert.Equal(["insert a \"1\r2\""], Commands("insert a \"1\r2\"\r\n"u8.ToArray()));
-        var refusal = Assert.Throws<UsageException>(() => Commands(Encoding.Latin1.GetBytes("get a\r\ninsert a ö")));
-        Assert.Contains("another encoding in line 2", refusal.Message);
+    }
+
+    [Theory]
+    [InlineData("get a\r\ninsert a ö")]
+    [InlineData("\u00ef\u00bb\u00bfinsert a ö\n")]
+    [InlineData("insert a \u00c3")]
+    public void A_script_that_is_not_valid_text_is_refused(string bytes)
+    {
+        var refusal = Assert.Throws<UsageException>(() => Commands(Encoding.Latin1.GetBytes(bytes)));
+        Assert.Contains("stdin: expected text in UTF-8", refusal.Message);
     }
 
     private static List<string> Commands(byte[] saved)

@@ -37,11 +37,15 @@ public sealed class ExportTests
     [InlineData(OfConsul)]
     public void Every_format_gives_the_same_bytes_in_every_encoding(string json) => Assert.All(
         [Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode, Encoding.UTF32, new UTF32Encoding(true, true)],
-        encoding =>
-        {
-            Assert.Equal(Expected, Read(encoding.GetBytes(json)));
-            Assert.Equal(Expected, Read([.. encoding.Preamble, .. encoding.GetBytes(json.ReplaceLineEndings("\r\n"))]));
-        });
+        encoding => Assert.Equal(
+            Expected, Read([.. encoding.Preamble, .. encoding.GetBytes(json.ReplaceLineEndings("\r\n"))])));
+
+    [Fact]
+    public void Only_UTF8_needs_no_byte_order_mark()
+    {
+        Assert.Equal(Expected, Read(Encoding.UTF8.GetBytes(OfKvorum)));
+        Assert.Throws<BadExportException>(() => Read(Encoding.Unicode.GetBytes(OfKvorum)));
+    }
 
     [Theory]
     [InlineData(OfKvorum)]

@@ -19,8 +19,4 @@ public sealed class Base64TextTests
     [InlineData("Q?==")]
     [InlineData("R===")]
     public void Other_text_is_unchanged(string text) => Assert.Equal(text, Base64Text.ClearUnusedBits(text));
-
-    [Fact]
-    public void Basic_credentials_may_have_unused_bits() =>
-        Assert.Equal(("a", "bc"), new Credentials("Basic YTpiYx==", commonName: null).DecodeBasic());
 }

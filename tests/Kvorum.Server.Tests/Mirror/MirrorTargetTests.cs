@@ -36,4 +36,20 @@ public sealed class MirrorTargetTests
     public void A_wrong_url_is_refused_and_the_message_says_why(string url, string expected) =>
         Assert.Contains(
             expected, Assert.Throws<FormatException>(() => MirrorTarget.Parse(url)).Message, StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData(new byte[] { 0x70, 0, 0x77, 0 }, "a zero byte")]
+    [InlineData(new byte[] { 0x70, 0xF6 }, "text in UTF-8")]
+    public void A_password_file_in_another_encoding_is_refused(byte[] content, string cause)
+    {
+        using var directory = new TemporaryDirectory();
+        var path = directory.At("password");
+        File.WriteAllBytes(path, content);
+        var target = MirrorTarget.Parse($"redis://localhost?password-file={Uri.EscapeDataString(path)}");
+
+        var message = Assert.Throws<ArgumentException>(target.LoadPassword).Message;
+
+        Assert.Contains(path, message);
+        Assert.Contains(cause, message);
+    }
 }

@@ -22,7 +22,8 @@ public sealed class PemFileTests : IDisposable
     [InlineData("sed -i '1a Comment: a header' c k")]
     [InlineData(@"sed -i '1s/^/\xef\xbb\xbf/; s/$/ \r/' c k")]
     [InlineData("sed -i 's/^/    /' c k")]
-    [InlineData("iconv -t UTF-16 node.crt >c; iconv -t UTF-16BE node.key >k")]
+    [InlineData("iconv -t UTF-16 node.crt >c; iconv -t UTF-32 node.key >k")]
+    [InlineData(@"sed -i '1s/^/Gr\xf6\xdfe\n/' c k")]
     [InlineData("rm k; mkfifo k; timeout 60 cp node.key k >/dev/null 2>&1 &")]
     public async Task A_usable_pair_is_loaded(string script)
     {

@@ -50,20 +50,6 @@ public sealed class RevokedCertificateTests : IDisposable
         Assert.Equal(["CN=A 1", "CN=B 2"], entries.Select(entry => $"{entry.Issuer} {entry.Serial}").Order());
     }
 
-    [Fact]
-    public void A_list_in_PEM_may_have_unused_bits()
-    {
-        // Only a length that 3 does not divide leaves bits of the last digit unused.
-        var list = Enumerable.Range(1, 60).Select(length => ListOf($"CN={new string('A', length)}", [7]))
-            .First(list => list.Length % 3 != 0);
-        var pem = Pem(list).ToCharArray();
-        pem[Array.IndexOf(pem, '=') - 1]++;
-
-        var entries = RevocationList.Read("crl", _certificates.Write("crl", new string(pem))).Entries();
-
-        Assert.Equal(7, Assert.Single(entries).Serial);
-    }
-
     [Theory]
     [InlineData("revoked")]
     [InlineData("revoked, with a bad key file")]

@@ -89,7 +89,7 @@ public sealed class TypedCommandTests(CommandFixture kvorum) : IDisposable
     [InlineData("/v1/txn", Txn)]
     [InlineData("/keys/saved-list", """{"type":"PUT","value":["cat"]}""")]
     [InlineData("/v3/kv/put", """{"key":"c2F2ZWQ="}""")]
-    public async Task A_json_body_may_have_a_byte_order_mark(string path, string body)
+    public async Task A_json_body_is_UTF8_and_may_have_a_byte_order_mark(string path, string body)
     {
         using var http = new HttpClient();
         foreach (var saved in SavedForms.Of(body))
@@ -98,10 +98,7 @@ public sealed class TypedCommandTests(CommandFixture kvorum) : IDisposable
             using var response = await http.PostAsync(new Uri(kvorum.Endpoint + path), content);
             var text = await response.Content.ReadAsStringAsync();
 
-            // The gateway parses a stream, and only names the wide encodings.
-            var isRefused = path == "/v3/kv/put" && saved.Contains((byte)0);
-            Assert.True(response.IsSuccessStatusCode != isRefused, text);
-            Assert.Equal(isRefused, text.Contains("UTF-16", StringComparison.Ordinal));
+            Assert.True(saved.Contains((byte)0) ? (int)response.StatusCode == 400 : response.IsSuccessStatusCode, text);
         }
     }
 

@@ -134,19 +134,10 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     public static TRequest Parse<TRequest>(ReadOnlyMemory<byte> text, MessageParser<TRequest> parser)
         where TRequest : class, IMessage<TRequest>
     {
-        // Reject UTF-16 and UTF-32 explicitly. The code that finds the end of a JSON message assumes UTF-8, so text in
-        // those encodings arrives here truncated.
-        if (text.Span is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] or [0, 0, 0xFE, 0xFF, ..])
-        {
-            throw new GrpcException(
-                GrpcStatusCode.InvalidArgument,
-                "Body: expected JSON in UTF-8, found the byte order mark of UTF-16 or UTF-32.");
-        }
-
         try
         {
             using var document = JsonDocument.Parse(
-                SavedText.ToUtf8(text), new JsonDocumentOptions { MaxDepth = DepthMax });
+                SavedText.WithoutUtf8Mark(text), new JsonDocumentOptions { MaxDepth = DepthMax });
             var request = parser.ParseFrom(ByteString.Empty);
             MessageJsonReader.Read(document.RootElement, request);
             return request;
