@@ -16,7 +16,7 @@ internal sealed class JsonSettings() : JsonStreamConfigurationProvider(new JsonS
         try
         {
             var parser = new JsonSettings();
-            parser.Load(new MemoryStream(document.ToArray()));
+            parser.Load(new ReadOnlyMemoryStream(document.Memory));
             return parser.Data;
         }
         catch (JsonException e)

@@ -51,7 +51,7 @@ internal sealed class KeyRingRepository(KvorumClient client, string name) : IDel
     {
         try
         {
-            using var stream = new MemoryStream(item.Value.ToArray());
+            using var stream = new ReadOnlyMemoryStream(item.Value.Memory);
             return new StoredElement(item.Key, XElement.Load(stream));
         }
         catch (XmlException e)

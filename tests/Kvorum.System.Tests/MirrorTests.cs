@@ -74,7 +74,7 @@ public sealed class MirrorTests : IDisposable
     public async Task Files_that_only_have_the_names_of_its_programs_do_not_stop_a_mirror()
     {
         RequireRedis();
-        const string Script = """cd "$1" && touch setsid redis-server && shift && PATH="$PWD:$PATH" exec "$0" "$@" """;
+        const string Script = """cd "$1" && touch flock redis-server && shift && PATH="$PWD:$PATH" exec "$0" "$@" """;
         var port = FreePorts.Block(10);
         using var up = KvorumProcess.Start(
             "sh",

@@ -162,10 +162,7 @@ public sealed partial class KvorumProcess : IDisposable
     {
         Assert.SkipUnless(
             OperatingSystem.IsLinux() || (OperatingSystem.IsMacOS() && signal <= SigTerm), "Needs Linux's signals.");
-        if (SendSignal(Pid, signal) != 0 && !HasExited)
-        {
-            throw new InvalidOperationException($"Signal {signal} to pid {Pid}: errno {Marshal.GetLastPInvokeError()}.");
-        }
+        _ = _process.Signal((PosixSignal)signal); // False if it has exited.
     }
 
     /// <summary>kill -9, and waits until the kernel has taken the process away.</summary>
@@ -201,7 +198,7 @@ public sealed partial class KvorumProcess : IDisposable
         _process.Dispose();
     }
 
-    [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
+    [LibraryImport("libc", EntryPoint = "kill")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     internal static partial int SendSignal(int pid, int signal);
 

@@ -50,11 +50,8 @@ public sealed class SmallDisk : IDisposable
     {
         try
         {
-            var start = new ProcessStartInfo(program, arguments) { RedirectStandardError = true };
-            using var process = Process.Start(start) ?? throw new InvalidOperationException("did not start");
-            var error = process.StandardError.ReadToEnd();
-            process.WaitForExit();
-            return process.ExitCode == 0 ? null : error.Trim();
+            var run = Process.RunAndCaptureText(program, arguments);
+            return run.ExitStatus.ExitCode == 0 ? null : run.StandardError.Trim();
         }
         catch (Win32Exception e)
         {

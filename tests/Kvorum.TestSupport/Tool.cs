@@ -110,10 +110,9 @@ public static class Tool
         process.StandardInput.Close();
         try
         {
-            var errors = process.StandardError.ReadToEndAsync(limited.Token);
-            var output = await process.StandardOutput.ReadToEndAsync(limited.Token) + await errors;
+            var (output, errors) = await process.ReadAllTextAsync(limited.Token);
             await process.WaitForExitAsync(limited.Token);
-            return (process.ExitCode, output);
+            return (process.ExitCode, output + errors);
         }
         catch (OperationCanceledException)
         {

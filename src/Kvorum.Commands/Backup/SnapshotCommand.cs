@@ -6,7 +6,6 @@ using Kvorum.Commands.Client;
 using Kvorum.Server;
 using Kvorum.Server.Etcd.Snapshots;
 using Kvorum.Storage;
-using Microsoft.Win32.SafeHandles;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Backup;
@@ -83,7 +82,7 @@ internal static class SnapshotCommand
         try
         {
             using var output = OperatingSystem.IsLinux()
-                ? new FileStream(new SafeFileHandle(1, ownsHandle: false), FileAccess.Write, bufferSize: 0)
+                ? new FileStream(Console.OpenStandardOutputHandle(), FileAccess.Write, bufferSize: 0)
                 : null;
             if (output is { CanSeek: true }) // The shell has opened a file.
             {
@@ -107,7 +106,7 @@ internal static class SnapshotCommand
 
         try
         {
-            using var output = new SafeFileHandle(1, ownsHandle: false);
+            using var output = Console.OpenStandardOutputHandle();
             if (output.Type is FileHandleType.RegularFile && (File.GetUnixFileMode(output) & ~Owner) != 0)
             {
                 File.SetUnixFileMode(output, Owner);

@@ -74,15 +74,12 @@ internal static partial class ProcessTree
     /// <summary>Lists the processes with ps, because macOS has no /proc.</summary>
     private static IEnumerable<(ProcessId Process, int Parent)> AskPs()
     {
-        var start = new ProcessStartInfo("/bin/ps", "-A -o pid= -o ppid= -o state= -o lstart=")
+        var ps = Process.RunAndCaptureText(
+            "/bin/ps", ["-A", "-o", "pid=", "-o", "ppid=", "-o", "state=", "-o", "lstart="]);
+        foreach (var line in ps.StandardOutput.Split('\n'))
         {
-            RedirectStandardOutput = true,
-        };
-        using var ps = Process.Start(start) ?? throw new InvalidOperationException("/bin/ps did not start.");
-        while (ps.StandardOutput.ReadLine()?.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries)
-            is [var id, var parent, var state, var startedAt])
-        {
-            if (state[0] != 'Z')
+            if (line.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries)
+                is [var id, var parent, [not 'Z', ..], var startedAt])
             {
                 yield return (new(int.Parse(id, CultureInfo.InvariantCulture), startedAt),
                     int.Parse(parent, CultureInfo.InvariantCulture));

@@ -149,17 +149,13 @@ internal sealed class LocalRedis : IDisposable
         new FileDisk().CreateDirectory(_directory); // For this user alone, also if it exists.
 
         // Start Redis in a new Unix session, so that Ctrl-C reaches only 'up', which then stops Redis.
-        var start = new ProcessStartInfo(ProgramPath.ToStart("setsid"))
+        var start = new ProcessStartInfo("/bin/sh", ["-c", Script, "sh", .. CommandIn(".")])
         {
+            StartDetached = true,
             RedirectStandardInput = true,
             WorkingDirectory = _directory,
         };
-        foreach (var argument in (string[])["/bin/sh", "-c", Script, "sh", .. CommandIn(".")])
-        {
-            start.ArgumentList.Add(argument);
-        }
-
-        return Process.Start(start) ?? throw new InvalidOperationException("'setsid' did not start.");
+        return Process.Start(start) ?? throw new InvalidOperationException("'/bin/sh' did not start.");
     }
 
     private string[] CommandIn(string directory) =>

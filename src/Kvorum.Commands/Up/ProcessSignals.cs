@@ -8,9 +8,10 @@ namespace Kvorum.Commands.Up;
 /// </summary>
 internal static partial class ProcessSignals
 {
-    private const int SigTerm = 15;
-
-    /// <summary>A Windows job object whose processes are killed when this process exits.</summary>
+    /// <summary>
+    /// A Windows job object whose processes are killed when this process exits. Only paused children join it, because
+    /// <see cref="ProcessStartInfo.KillOnParentExit"/> would also kill those that can stop gracefully.
+    /// </summary>
     private static readonly Lazy<nint> Job = new(CreateJob);
 
     /// <summary>The shell command that kills a process by its id, for hints to the user.</summary>
@@ -27,7 +28,7 @@ internal static partial class ProcessSignals
             return;
         }
 
-        _ = Send(process.Id, SigTerm);
+        _ = process.Signal(PosixSignal.SIGTERM);
     }
 
     public static void Pause(Process process)
@@ -41,12 +42,12 @@ internal static partial class ProcessSignals
             return;
         }
 
-        _ = Send(process.Id, OperatingSystem.IsLinux() ? 19 : 17); // SIGSTOP
+        _ = process.Signal((PosixSignal)(OperatingSystem.IsLinux() ? 19 : 17)); // SIGSTOP, which has no name there.
     }
 
     public static void Resume(Process process) => _ = OperatingSystem.IsWindows()
-        ? NtResumeProcess(process.SafeHandle)
-        : Send(process.Id, OperatingSystem.IsLinux() ? 18 : 19); // SIGCONT
+        ? NtResumeProcess(process.SafeHandle) == 0
+        : process.Signal(PosixSignal.SIGCONT);
 
     private static nint CreateJob()
     {
@@ -57,10 +58,6 @@ internal static partial class ProcessSignals
         _ = SetInformationJobObject(job, ExtendedLimitInformation, limits, limits.Length * sizeof(int));
         return job;
     }
-
-    [LibraryImport("libc", EntryPoint = "kill")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Send(int pid, int signal);
 
     [LibraryImport("ntdll")]
     private static partial int NtSuspendProcess(SafeHandle process);

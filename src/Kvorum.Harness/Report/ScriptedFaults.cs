@@ -93,9 +93,7 @@ internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) 
         limited.CancelAfter(ScriptMax);
         try
         {
-            var output = process.StandardOutput.ReadToEndAsync(limited.Token);
-            var errors = await process.StandardError.ReadToEndAsync(limited.Token).ConfigureAwait(false);
-            await output.ConfigureAwait(false);
+            var (_, errors) = await process.ReadAllTextAsync(limited.Token).ConfigureAwait(false);
             await process.WaitForExitAsync(limited.Token).ConfigureAwait(false);
             if (process.ExitCode != 0)
             {

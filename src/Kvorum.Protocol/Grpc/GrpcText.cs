@@ -32,32 +32,7 @@ public static class GrpcText
     }
 
     /// <summary>Decodes a percent-encoded status message. Invalid escapes are left unchanged.</summary>
-    public static string Decode(string encoded)
-    {
-        if (!encoded.Contains('%'))
-        {
-            return encoded;
-        }
-
-        var bytes = new List<byte>(encoded.Length);
-        for (var i = 0; i < encoded.Length; i++)
-        {
-            if (encoded[i] == '%' && i + 2 < encoded.Length
-                && byte.TryParse(
-                    encoded.AsSpan(i + 1, 2), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture,
-                    out var hex))
-            {
-                bytes.Add(hex);
-                i += 2;
-            }
-            else
-            {
-                bytes.Add((byte)encoded[i]);
-            }
-        }
-
-        return Encoding.UTF8.GetString([.. bytes]);
-    }
+    public static string Decode(string encoded) => Uri.UnescapeDataString(encoded);
 
     /// <summary>Parses a grpc-timeout value: at most eight digits, followed by the unit H, M, S, m, u or n.</summary>
     /// <returns>False if the text is invalid. The timeout is capped at <see cref="TimeSpan.MaxValue"/>.</returns>

@@ -88,7 +88,7 @@ internal static class FormValue
                 $"Header 'Content-Type': expected a boundary of at most {BoundaryMax} characters, found more.");
         }
 
-        using var stream = new MemoryStream(body.ToArray(), writable: false);
+        using var stream = new ReadOnlyMemoryStream(body);
         var reader = new MultipartReader(boundary, stream);
         try
         {

@@ -4,11 +4,8 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Storage;
 
-/// <summary>The C library calls that the BCL lacks, or whose failures it hides.</summary>
-/// <remarks>
-/// RandomAccess.FlushToDisk and FileStream.Flush(true) return normally on .NET 10.0.12 (Linux) when fsync fails, and
-/// the BCL cannot sync a directory at all. So every sync goes through here.
-/// </remarks>
+/// <summary>The C library calls that the BCL lacks.</summary>
+/// <remarks>The BCL has no fdatasync, and cannot sync a directory. So every sync goes through here.</remarks>
 internal static partial class Libc
 {
     public const int Interrupted = 4; // EINTR, the same number on Linux and macOS.
