@@ -1,12 +1,12 @@
 using System.CommandLine;
 using System.Text.Json;
-using Kvorum.Client;
+using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Keys;
 
-/// <summary>'kvorum history KEY': prints a key's versions, newest first, and why the list ends.</summary>
+/// <summary>'kvorum history': prints a key's versions and deletions, newest first, and why the list ends.</summary>
 internal static class HistoryCommand
 {
     private const int LimitDefault = 20;
@@ -16,56 +16,40 @@ internal static class HistoryCommand
     {
         var key = new Argument<string>("KEY") { Description = "The key." };
         var limit = Numbers.Option("--limit", 1, LimitMax);
-        limit.Description = $"The most versions to show. [default: {LimitDefault}]";
+        limit.Description = $"The most versions and deletions to show. [default: {LimitDefault}]";
         limit.HelpName = "COUNT";
         var at = Numbers.Option("--at", 1, long.MaxValue);
-        at.Description = "Start at this revision; for a deleted key, one at which it existed. [default: the latest]";
+        at.Description = "Start at this revision. [default: the latest]";
         at.HelpName = "REVISION";
-        var command = new Command("history", "Show a key's versions, newest first.") { key, limit, at };
+        var command = new Command("history", "Show a key's versions and deletions, newest first.") { key, limit, at };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            var options = new ReadOptions { AtRevision = parsed.GetValue(at) };
-            var versions = cluster.ReadHistoryAsync(KeyCalls.Required(parsed.GetRequiredValue(key)), options, cancel);
-            var count = parsed.GetValue(limit) ?? LimitDefault;
+            var count = (int)(parsed.GetValue(limit) ?? LimitDefault);
+            var history = new KeyHistory(cluster, KeyCalls.Required(parsed.GetRequiredValue(key)), count);
+            var rows = history.ReadAsync(parsed.GetValue(at), cancel);
+            var clock = new RevisionClock(cluster);
             var format = parsed.Format();
-            await (format == OutputFormat.Json
-                ? PrintJsonAsync(versions, count)
-                : PrintTextAsync(versions, count, isTable: format == OutputFormat.Table)).ConfigureAwait(false);
+            if (format == OutputFormat.Json)
+            {
+                await PrintJsonAsync(history, rows, clock, cancel).ConfigureAwait(false);
+                return ExitCode.Done;
+            }
+
+            await (format == OutputFormat.Table ? PrintTableAsync(rows, clock, cancel) : PrintLinesAsync(rows))
+                .ConfigureAwait(false);
+            await Console.Error.WriteLineAsync(history.End.Text).ConfigureAwait(false);
             return ExitCode.Done;
         });
     }
 
-    /// <summary>Passes on one version at a time, so that a history of large values needs little memory.</summary>
-    /// <returns>Why the list ends, as a word for JSON and as a sentence.</returns>
-    private static async Task<(string Word, string Text)> WalkAsync(
-        IAsyncEnumerable<KeyValue> versions, long limit, Action<KeyValue> show)
-    {
-        KeyValue? oldest = null;
-        await foreach (var (index, version) in versions.Index().ConfigureAwait(false))
-        {
-            if (index == limit)
-            {
-                return ("limit", $"The limit of {limit} ends the list; '--at {version.ModRevision}' continues it.");
-            }
-
-            show(version);
-            oldest = version;
-        }
-
-        return oldest switch
-        {
-            null => throw KeyCalls.NotFound("For a deleted key, give --at a revision from just before the deletion."),
-            { Version: 1 } => ("created", $"The key was created at revision {oldest.ModRevision}."),
-            _ => ("compacted", $"The versions before revision {oldest.ModRevision} are compacted."),
-        };
-    }
-
-    private static async Task PrintJsonAsync(IAsyncEnumerable<KeyValue> versions, long limit)
+    private static async Task PrintJsonAsync(
+        KeyHistory history, IAsyncEnumerable<HistoryRow> rows, RevisionClock clock, CancellationToken cancel)
     {
         using var output = Console.OpenStandardOutput();
         using var json = new Utf8JsonWriter(
             output, KeyList.JsonOptions(OperatingSystem.IsWindows() && Console.IsOutputRedirected));
-        var end = await WalkAsync(versions, limit, version =>
+        var deletions = new JsonArray();
+        await foreach (var (revision, version) in rows.ConfigureAwait(false))
         {
             if (json.CurrentDepth == 0) // A missing key prints nothing.
             {
@@ -73,31 +57,54 @@ internal static class HistoryCommand
                 json.WriteStartArray("versions");
             }
 
-            KeyJson.Of(version).WriteTo(json);
-            json.Flush();
-        }).ConfigureAwait(false);
+            JsonNode item = version is null ? new JsonObject { ["revision"] = revision } : KeyJson.Of(version);
+            if (await clock.TimeOfAsync(revision, cancel).ConfigureAwait(false) is { } written)
+            {
+                item["time"] = written.Time;
+                item["exact"] = written.Exact;
+            }
+
+            if (version is null)
+            {
+                deletions.Add(item);
+                continue;
+            }
+
+            item.WriteTo(json);
+            await json.FlushAsync(cancel).ConfigureAwait(false);
+        }
+
         json.WriteEndArray();
-        json.WriteString("end", end.Word);
+        json.WritePropertyName("deletions");
+        deletions.WriteTo(json);
+        json.WriteString("end", history.End.Word);
         json.WriteEndObject();
-        await json.FlushAsync().ConfigureAwait(false);
+        await json.FlushAsync(cancel).ConfigureAwait(false);
         output.WriteByte((byte)'\n');
     }
 
-    private static async Task PrintTextAsync(IAsyncEnumerable<KeyValue> versions, long limit, bool isTable)
+    private static async Task PrintTableAsync(
+        IAsyncEnumerable<HistoryRow> rows, RevisionClock clock, CancellationToken cancel)
     {
-        var table = Terminal.Table("REVISION", "VERSION", "VALUE");
-        var end = await WalkAsync(versions, limit, isTable ? AddRow : PrintLine).ConfigureAwait(false);
-        if (isTable)
+        var table = Terminal.Table("REVISION", "TIME", "VERSION", "VALUE");
+        await foreach (var (revision, version) in rows.ConfigureAwait(false))
         {
-            Terminal.Output().Write(table);
+            var written = await clock.TimeOfAsync(revision, cancel).ConfigureAwait(false);
+            table.AddRow(
+                new Text($"{revision}"), new Text(written is null ? "-" : ClockText.Of(written, OutputFormat.Table)),
+                new Text(version is null ? "deleted" : $"{version.Version}"),
+                new Text(version is null ? "" : ByteText.Short(version.Value)));
         }
 
-        await Console.Error.WriteLineAsync(end.Text).ConfigureAwait(false);
+        Terminal.Output().Write(table);
+    }
 
-        void AddRow(KeyValue one) => table.AddRow(
-            [new Text($"{one.ModRevision}"), new Text($"{one.Version}"), new Text(ByteText.Short(one.Value))]);
-
-        static void PrintLine(KeyValue one) =>
-            Console.WriteLine($"{one.ModRevision}, {one.Version}, {ByteText.Shown(one.Value)}");
+    private static async Task PrintLinesAsync(IAsyncEnumerable<HistoryRow> rows)
+    {
+        await foreach (var (revision, version) in rows.ConfigureAwait(false))
+        {
+            var value = version is null ? "" : ByteText.Shown(version.Value);
+            Console.WriteLine($"{revision}, {version?.Version ?? 0}, {value}");
+        }
     }
 }

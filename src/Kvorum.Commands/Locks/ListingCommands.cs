@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
@@ -151,17 +150,11 @@ internal static class ListingCommands
 
     /// <summary>Formats a time and its age. The age uses the node's clock, which also recorded the time.</summary>
     private static string When(RevisionTime at, DateTimeOffset now, string format) =>
-        (at.Exact ? "" : "before ") + Clock(at.Time, format)
+        ClockText.Of(at, format)
         + (format == OutputFormat.Table ? $" ({(at.Exact ? "" : "over ")}{Age(at.Time, now)})" : "");
 
     private static string Age(DateTimeOffset time, DateTimeOffset now) =>
         TimeText.Of(Math.Max(0, (long)(now - time).TotalSeconds));
-
-    private static string Clock(DateTimeOffset time, string format) => time.ToLocalTime().ToString(
-        format != OutputFormat.Table ? "yyyy-MM-dd'T'HH:mm:sszzz"
-        : time.ToLocalTime().Date == DateTimeOffset.Now.Date ? "HH:mm:ss"
-        : "yyyy-MM-dd HH:mm:ss",
-        CultureInfo.InvariantCulture);
 
     /// <summary>
     /// Formats the account, host and process that a client holding or waiting for a lock reported about itself. It adds
@@ -170,7 +163,7 @@ internal static class ListingCommands
     /// </summary>
     private static string? Claim(Contender contender, string format) => contender.Claim is not { } claim ? null : Shown(
         $"{claim.Account}@{claim.Host} {claim.Process} pid {claim.Pid}"
-        + (claim.Time is { } time && !contender.Asked.Exact ? $" asked {Clock(time, format)}" : ""));
+        + (claim.Time is { } time && !contender.Asked.Exact ? $" asked {ClockText.Of(time, format)}" : ""));
 
     private static string? Shown(string? text) => text is null ? null : ByteText.Shown(text);
 
