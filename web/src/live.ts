@@ -2,7 +2,7 @@ import { signal } from '@preact/signals';
 import { isAdmitted } from './auth/session';
 import { clientUrlOf, info, type Info } from './failover';
 import { labStatus, type LabFault } from './lab/actions';
-import { ask, askJson, hasStatus, rootUrl } from './node';
+import { ask, askJson, rootUrl } from './node';
 import { ClusterClock } from './recording/clock';
 import { ClusterState } from './recording/cluster';
 import { readRecording } from './recording/file';
@@ -128,9 +128,8 @@ async function recallHistory(triesLeft = 3): Promise<void> {
       const isPartial = state.present.some((node) => node.up && !included.includes(node.name));
       if (isPartial && triesLeft > 0 && connection.peek() === asked) void recallHistory(triesLeft - 1);
     }, askAgain);
-  } catch (error) {
-    // Releases up to 0.4 keep no history.
-    if (!hasStatus(error, 404)) setTimeout(() => { if (connection.peek() === asked) void recallHistory(triesLeft); }, askAgain);
+  } catch {
+    setTimeout(() => { if (connection.peek() === asked) void recallHistory(triesLeft); }, askAgain);
   }
 }
 

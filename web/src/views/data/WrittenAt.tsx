@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { askJson } from '../../node';
 import { writtenWords, type RevisionTime } from './history';
 
-/** When a revision was written. Shows nothing if the node cannot say, as one of an earlier release. */
+/** When a revision was written. Shows nothing if the node cannot say. */
 export function WrittenAt({ revision }: { revision: number }) {
   const [known, setKnown] = useState<RevisionTime | null>(null);
   useEffect(() => {

@@ -134,7 +134,7 @@ function ContenderRow({ one, name, isElection, now }: { one: Contender; name: En
   );
 }
 
-function QueueCard({ name, depth, taken, delayed, dead, partial, oldest, letters = [] }: Queue, now: string) {
+function QueueCard({ name, depth, taken, delayed, dead, partial, oldest, letters }: Queue, now: string) {
   const requeue = requeueCommand(name);
   return (
     <>

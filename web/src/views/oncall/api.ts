@@ -43,8 +43,8 @@ export interface Queue {
   dead: number;
   partial: boolean;
   oldest: { since: RevisionTime; attempt: number; value: EncodedBytes } | null;
-  /** The first dead letters. Release 0.4 does not report them. */
-  letters?: { id: EncodedBytes; since: RevisionTime; attempts: number | null; value: EncodedBytes; error?: string | null }[];
+  /** The first dead letters. */
+  letters: { id: EncodedBytes; since: RevisionTime; attempts: number | null; value: EncodedBytes; error?: string | null }[];
 }
 
 export interface ArchiveMoment {
@@ -71,7 +71,7 @@ export interface Backup {
   directory: string;
   interval_seconds: number;
   file: string | null;
-  /** Releases up to 0.4 do not report it. */
+  /** Absent while there is no file. */
   size_bytes?: number;
   /** The file is no longer in the directory. */
   is_missing?: boolean;
