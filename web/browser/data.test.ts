@@ -108,6 +108,14 @@ test('history shows what each version changed, and brings back an old one, also 
   await panel.getByRole('button', { name: 'Recreate it' }).click();
   await panel.getByText('version 1').first().waitFor();
   expect(await get('shop/cup')).toBe('green\nlarge');
+
+  await panel.getByRole('button', { name: 'Search earlier history' }).click();
+  await panel.getByText(/^Deleted at revision/).waitFor();
+  expect(await versions.count()).toBe(5);
+  await panel.getByText('It created the key.').waitFor();
+  await keep(page, 'data-history-deleted');
+  await panel.getByRole('button', { name: 'Search earlier history' }).click();
+  await panel.getByText('It did not exist before.').waitFor();
   expect(errors).toEqual([]);
 });
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { readTold, withChange, type Change } from '../../src/views/data/changes';
 import type { KeyRow } from '../../src/views/data/folders';
-import { walkBack, writtenWords } from '../../src/views/data/history';
+import { crossDeletion, walkBack, writtenWords, type History } from '../../src/views/data/history';
 import type { Entry, Found, Listing, Place } from '../../src/views/data/store';
 
 const place: Place = { prefix: '', from: '', hasFolders: true, at: 0 };
@@ -72,6 +72,20 @@ describe('the way back through a history', () => {
   it('can be gone on with', async () => {
     const history = await walkBack(readAt(0), all[2] as Entry, 1);
     expect(history.ending).toEqual({ is: 'open', before: 5 });
+  });
+
+  const recreated: History = { versions: [{ ...version(15, 1), createRevision: 15 }], deletions: [], ending: { is: 'created', at: 15 } };
+  it('goes on through a deletion, one step at a time', async () => {
+    const history = await crossDeletion(readAt(0), { revision: 12, compacted: 0 }, recreated, () => 1);
+    expect(history.versions.map((one) => one.modRevision)).toEqual([15, 9, 5]);
+    expect(history).toMatchObject({ deletions: [12], ending: { is: 'open', before: 5 } });
+  });
+  it('shows a deletion whose version is compacted', async () => {
+    expect(await crossDeletion(readAt(12), { revision: 12, compacted: 12 }, recreated, () => 1))
+      .toEqual({ ...recreated, deletions: [12], ending: { is: 'compacted', before: 12 } });
+  });
+  it('says how far the search for a deletion reached', async () => {
+    expect((await crossDeletion(readAt(13), { revision: null, compacted: 13 }, recreated, () => 1)).ending).toEqual({ is: 'first', at: 15, compacted: 13 });
   });
 });
 

@@ -3,12 +3,13 @@ import { count } from '../../recording/words';
 import { Button, Tabs } from '../../ui/parts';
 import { size } from './bytes';
 import { DiffView } from './DiffView';
-import { walkBack, type Ending, type History } from './history';
-import { read, type Entry } from './store';
-import { problemOf, troubleOf, type Trouble } from './trouble';
+import { crossDeletion, walkBack, type Ending, type History } from './history';
+import { readAt, type Entry } from './store';
+import { troubleOf, type Trouble } from './trouble';
 import { TroubleNote } from './TroubleNote';
 import { glimpseOfChange } from './value';
 import { ValueView } from './ValueView';
+import { lastDeletion } from './watch';
 import { WrittenAt } from './WrittenAt';
 
 /** Versions asked for at a time: fewer of large values, so that a click never loads more than some megabytes. */
@@ -16,37 +17,39 @@ function stepFor(entry: Entry): number {
   return Math.max(3, Math.min(20, Math.floor(4_000_000 / (entry.value.length + 1))));
 }
 
-async function readAt(key: string, revision: number, signal: AbortSignal) {
-  try {
-    return await read(key, revision, signal);
-  } catch (error) {
-    if (problemOf(error) === 'compacted') return null;
-    throw error;
-  }
-}
-
 type Compare = 'change' | 'now' | 'value';
 
-export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
-  entry: Entry; isBusy: boolean; isDeleted?: boolean; onRevert?: (to: Entry) => void;
+export function HistoryView({ entry, isBusy, deletedAt, onRevert }: {
+  entry: Entry; isBusy: boolean; deletedAt?: number; onRevert?: (to: Entry) => void;
 }) {
-  const { versions, ending, trouble, isLoading, more } = useHistory(entry);
+  const { versions, deletions, ending, trouble, isLoading, more } = useHistory(entry);
+  const isDeleted = deletedAt !== undefined;
   const [chosen, choose] = useState(entry.modRevision);
   const [compare, setCompare] = useState<Compare>('change');
   const at = Math.max(0, versions.findIndex((one) => one.modRevision === chosen));
   const shown = versions[at] ?? entry;
-  const before = versions[at + 1];
+  const previous = (index: number) => versions[index]?.version === 1 ? undefined : versions[index + 1];
+  const before = previous(at);
   const isNow = at === 0 && !isDeleted;
+  const rows = [
+    ...versions.map((one, index) => ({ revision: one.modRevision, one, index })),
+    ...[...isDeleted ? [deletedAt] : [], ...deletions].map((revision) => ({ revision, one: null, index: -1 })),
+  ].sort((a, b) => b.revision - a.revision);
   return (
     <div class="history">
       <div class="versions">
         <ol class="plain" aria-label="Versions, newest first">
-          {versions.map((one, index) => (
+          {rows.map(({ revision, one, index }) => !one ? (
+            <li key={-revision} class="deletion">
+              <span class="when">Deleted at revision {count(revision)}</span>
+              <WrittenAt revision={revision} />
+            </li>
+          ) : (
             <li key={one.modRevision}>
               <button type="button" aria-current={one === shown ? 'true' : undefined} onClick={() => choose(one.modRevision)}>
                 <span class="when">{index === 0 && !isDeleted ? 'Now' : `Revision ${count(one.modRevision)}`}</span>
                 <WrittenAt revision={one.modRevision} />
-                <span class="glimpse cut">{one.value.length === 0 ? <i>empty</i> : glimpseOfChange(one.value, versions[index + 1]?.value)}</span>
+                <span class="glimpse cut">{one.value.length === 0 ? <i>empty</i> : glimpseOfChange(one.value, previous(index)?.value)}</span>
               </button>
             </li>
           ))}
@@ -55,6 +58,7 @@ export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
           {trouble ? <TroubleNote trouble={trouble}><Button onClick={more}>Try again</Button></TroubleNote>
             : ending.is === 'open' ? <Button busy={isLoading} onClick={more}>{isLoading ? 'Loading history…' : 'Older versions'}</Button>
               : <p>{endingWords(ending)}</p>}
+          {!trouble && ending.is === 'created' && <Button busy={isLoading} onClick={more}>Search earlier history</Button>}
         </div>
       </div>
       <div class="version stack">
@@ -71,33 +75,51 @@ export function HistoryView({ entry, isBusy, isDeleted = false, onRevert }: {
         {compare === 'value' ? <ValueView value={shown.value} />
           : compare === 'now' ? (isNow ? <p class="faint">This is the current version.</p> : <DiffView before={shown.value} after={entry.value} label="What changed since" />)
             : before ? <DiffView before={before.value} after={shown.value} label="What this version changed" />
-              : ending.is === 'open' ? <p class="faint">The version before it is not loaded yet.</p>
-                : <><p class="faint small">{ending.is === 'created' ? 'It created the key.' : 'Earlier versions were compacted.'}</p><ValueView value={shown.value} /></>}
+              : ending.is === 'open' && shown.version > 1 ? <p class="faint">The version before it is not loaded yet.</p>
+                : <><p class="faint small">{shown.version === 1 ? 'It created the key.' : 'Earlier versions were compacted.'}</p><ValueView value={shown.value} /></>}
       </div>
     </div>
   );
 }
 
 function endingWords(ending: Ending): string {
+  if (ending.is === 'first') {
+    return `Created at revision ${count(ending.at)}. `
+      + (ending.compacted > 0 ? `Compaction removed the history before revision ${count(ending.compacted)}.` : 'It did not exist before.');
+  }
   return ending.is === 'created'
     ? `Created at revision ${count(ending.at)}.`
     : ending.is === 'compacted' ? `Compaction removed the versions before revision ${count(ending.before)}.` : '';
 }
 
+function beginning(entry: Entry): History {
+  return { versions: [entry], deletions: [], ending: { is: 'open', before: entry.modRevision } };
+}
+
+/** One step further back. Only a click leads past a creation, because the node must replay the key's history for that. */
+async function extended(known: History, signal: AbortSignal): Promise<History> {
+  const oldest = known.versions.at(-1) as Entry;
+  const read = (revision: number) => readAt(oldest.key, revision, signal);
+  if (known.ending.is === 'created') {
+    return crossDeletion(read, await lastDeletion(oldest.key, known.ending.at, signal), known, stepFor);
+  }
+  const older = await walkBack(read, oldest, stepFor(oldest));
+  return { ...known, versions: [...known.versions, ...older.versions], ending: older.ending };
+}
+
 function useHistory(entry: Entry) {
-  const [history, setHistory] = useState<History>({ versions: [entry], ending: { is: 'open', before: entry.modRevision } });
+  const [history, setHistory] = useState(beginning(entry));
   const [trouble, setTrouble] = useState<Trouble | null>(null);
   const [isLoading, setLoading] = useState(false);
   const stop = useRef(new AbortController());
-  const load = async (known: readonly Entry[]) => {
-    const oldest = known.at(-1) as Entry;
+  const load = async (known: History) => {
     stop.current.abort();
     const { signal } = stop.current = new AbortController();
     setLoading(true);
     setTrouble(null);
     try {
-      const older = await walkBack((revision) => readAt(entry.key, revision, signal), oldest, stepFor(oldest));
-      if (!signal.aborted) setHistory({ versions: [...known, ...older.versions], ending: older.ending });
+      const longer = await extended(known, signal);
+      if (!signal.aborted) setHistory(longer);
     } catch (error) {
       if (!signal.aborted) setTrouble(troubleOf(error, false));
     } finally {
@@ -109,14 +131,14 @@ function useHistory(entry: Entry) {
     const [newest] = history.versions;
     const follows = newest && newest.key === entry.key && newest.createRevision === entry.createRevision && newest.version === entry.version - 1;
     const hasRoom = history.versions.length < versionsMax && history.versions.reduce((sum, one) => sum + one.value.length, 0) < bytesMax;
-    if (follows && hasRoom && history.ending.is !== 'open') setHistory({ ...history, versions: [entry, ...history.versions] });
+    if (follows && hasRoom && !isLoading && history.ending.is !== 'open') setHistory({ ...history, versions: [entry, ...history.versions] });
     else if (newest !== entry || history.versions.length === 1) {
-      setHistory({ versions: [entry], ending: { is: 'open', before: entry.modRevision } });
-      void load([entry]);
+      setHistory(beginning(entry));
+      void load(beginning(entry));
     }
   }, [entry]);
   useEffect(() => () => stop.current.abort(), []);
-  return { ...history, trouble, isLoading, more: () => { void load(history.versions); } };
+  return { ...history, trouble, isLoading, more: () => { void load(history); } };
 }
 
 /** A watched key's history starts over from the newest version beyond these. */

@@ -179,7 +179,7 @@ function Missing({ found, name, isBusy, onRevert }: { found: Found; name: Key; i
             {onRevert && <Button icon="undo" busy={isBusy} onClick={() => onRevert({ ...life.entry, lease: '0' })}>Recreate it</Button>}
           </div>
           {showsHistory
-            ? <HistoryView entry={life.entry} isBusy={isBusy} isDeleted onRevert={onRevert} />
+            ? <HistoryView entry={life.entry} isBusy={isBusy} deletedAt={life.ended} onRevert={onRevert} />
             : <ValueView value={life.entry.value} />}
         </>
       )}

@@ -6,13 +6,25 @@ export type Ending =
   | { is: 'open'; before: number }
   /** The key was created here; it may have lived before, and been deleted. */
   | { is: 'created'; at: number }
+  /** The key was created here, and was not deleted earlier. History before `compacted` is gone; 0 if none is. */
+  | { is: 'first'; at: number; compacted: number }
   /** Older versions are forgotten. */
   | { is: 'compacted'; before: number };
 
 export interface History {
   /** Newest first. */
   versions: Entry[];
+  /** The revisions that deleted the key, newest first. */
+  deletions: number[];
   ending: Ending;
+}
+
+/** The result of a search for the last deletion of a key. */
+export interface Deletion {
+  /** Null if the history has none. */
+  revision: number | null;
+  /** The revision at which the search began, because earlier ones are compacted; 0 if none is. */
+  compacted: number;
 }
 
 /**
@@ -21,7 +33,7 @@ export interface History {
  */
 export async function walkBack(
   readAt: (revision: number) => Promise<Found | null>, from: Entry, versionsMax: number,
-): Promise<History> {
+): Promise<Omit<History, 'deletions'>> {
   const versions: Entry[] = [];
   let newest = from;
   while (versions.length < versionsMax) {
@@ -32,6 +44,19 @@ export async function walkBack(
     versions.push(newest);
   }
   return { versions, ending: newest.version === 1 ? { is: 'created', at: newest.createRevision } : { is: 'open', before: newest.modRevision } };
+}
+
+/** Continues a history that ends at a creation, with the deletion before it and one step of the earlier versions. */
+export async function crossDeletion(
+  readAt: (revision: number) => Promise<Found | null>, deletion: Deletion, known: History, stepFor: (entry: Entry) => number,
+): Promise<History> {
+  const { revision, compacted } = deletion;
+  if (revision === null) return { ...known, ending: { is: 'first', at: (known.versions.at(-1) as Entry).createRevision, compacted } };
+  const deletions = [...known.deletions, revision];
+  const last = (await readAt(revision - 1))?.entry;
+  if (!last) return { ...known, deletions, ending: { is: 'compacted', before: revision } };
+  const older = await walkBack(readAt, last, stepFor(last));
+  return { versions: [...known.versions, last, ...older.versions], deletions, ending: older.ending };
 }
 
 /** The response of `/v1/revision`. */

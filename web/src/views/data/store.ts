@@ -186,6 +186,16 @@ export async function read(key: Key, at = 0, signal?: AbortSignal): Promise<Foun
   return { entry: row ? entryOf(row) : null, revision: Number(answer.header.revision) };
 }
 
+/** Like `read`, but null if that revision is compacted. */
+export async function readAt(key: Key, revision: number, signal: AbortSignal): Promise<Found | null> {
+  try {
+    return await read(key, revision, signal);
+  } catch (error) {
+    if (problemOf(error) === 'compacted') return null;
+    throw error;
+  }
+}
+
 /** Seconds that a lease has left, or null when it is gone. */
 export async function leaseLeft(lease: string, signal?: AbortSignal): Promise<{ left: number; granted: number } | null> {
   const answer = await askJson<{ TTL?: string; grantedTTL?: string }>('v3/lease/timetolive', { method: 'POST', body: { ID: lease }, signal });

@@ -2,7 +2,8 @@ import { refreshIdentity } from '../../auth/session';
 import { ask } from '../../node';
 import { bytesOf, endOfPrefix, fromBase64, toBase64, type Key } from './bytes';
 import { readTold, type Change } from './changes';
-import type { Entry } from './store';
+import type { Deletion } from './history';
+import { readAt, type Entry } from './store';
 
 const denied = 'Watching requires read access to every key under this prefix. Open a folder that your roles cover.';
 const retryPause = 1000;
@@ -89,26 +90,35 @@ export interface Life {
 
 /** What a key was before it was deleted, as far as history goes back; null when it has nothing of it. */
 export async function lastLife(key: Key, signal: AbortSignal): Promise<Life | null> {
+  const { revision } = await lastDeletion(key, Infinity, signal);
+  if (revision === null) return null;
+  const entry = (await readAt(key, revision - 1, signal))?.entry;
+  return entry ? { entry, ended: revision } : null;
+}
+
+/** Finds the last deletion of a key up to a revision. Reads cannot find it, so a watch replays the key's history, without its values. */
+export async function lastDeletion(key: Key, until: number, signal: AbortSignal): Promise<Deletion> {
   const patience = AbortSignal.any([signal, AbortSignal.timeout(lookMax)]);
-  let from = 1;
-  let last: Change | null = null;
-  let life: Life | null = null;
+  let compacted = 0;
+  let revision: number | null = null;
   for (;;) {
     let isCompacted = false;
+    const request = { key: toBase64(key), start_revision: compacted || 1, filters: ['NOPUT'] };
     // The node tells all there is, and then that it has.
-    for await (const line of linesOf(await send([{ create_request: { key: toBase64(key), start_revision: from } }, { progress_request: {} }], patience))) {
+    for await (const line of linesOf(await send([{ create_request: request }, { progress_request: {} }], patience))) {
       const told = readTold(line);
       if (told.is === 'refused') throw new Error(told.why);
-      if (told.is === 'progress' && told.revision > 0) return life;
+      if (told.is === 'progress' && told.revision > 0) return { revision, compacted };
       if (told.is === 'compacted') {
-        from = told.revision;
+        compacted = told.revision;
+        revision = null;
         isCompacted = true;
         break;
       }
       if (told.is !== 'changes') continue;
       for (const change of told.changes) {
-        if (!change.isDelete) last = change;
-        else if (last) life = { ended: change.revision, entry: entryOf(last) };
+        if (change.revision > until) return { revision, compacted };
+        revision = change.revision;
       }
     }
     if (!isCompacted) throw new Error('The node’s response ended early.');
