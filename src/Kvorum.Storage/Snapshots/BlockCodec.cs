@@ -1,4 +1,5 @@
-using ZstdSharp;
+using System.Buffers;
+using System.IO.Compression;
 
 namespace Kvorum.Storage;
 
@@ -7,14 +8,17 @@ public sealed class BlockCodec : IDisposable
 {
     private const int Level = 1;
 
+    /// <summary>The largest window that the decoder allocates: 1 MiB, twice that of the encoder.</summary>
+    private const int WindowLog2Max = 20;
+
     /// <summary>
     /// After a block turns out to be incompressible, the following data is stored without trying to compress it. The
     /// amount of such data is this many times the block's size.
     /// </summary>
     private const int SkipFactor = 15;
 
-    private Compressor? _compressor;
-    private Decompressor? _decompressor;
+    private ZstandardEncoder? _encoder;
+    private ZstandardDecoder? _decoder;
     private long _skippedBytes;
 
     /// <summary>Writes the block compressed if that saves at least a quarter, and otherwise uncompressed.</summary>
@@ -28,8 +32,10 @@ public sealed class BlockCodec : IDisposable
         }
         else
         {
-            _compressor ??= new Compressor(Level);
-            if (_compressor.TryWrap(block, output[..block.Length], out var written) && written <= block.Length / 4 * 3)
+            _encoder ??= new ZstandardEncoder(Level);
+            _encoder.Reset();
+            var status = _encoder.Compress(block, output[..block.Length], out _, out var written, isFinalBlock: true);
+            if (status is OperationStatus.Done && written <= block.Length / 4 * 3)
             {
                 return written;
             }
@@ -41,7 +47,7 @@ public sealed class BlockCodec : IDisposable
         return block.Length;
     }
 
-    /// <summary>Reverses <see cref="Encode"/>. Its memory use does not depend on the input.</summary>
+    /// <summary>Reverses <see cref="Encode"/>. No input makes it use more memory than the largest window.</summary>
     /// <returns>
     /// False unless <paramref name="stored"/> decodes to exactly the length of <paramref name="block"/>.
     /// </returns>
@@ -54,18 +60,20 @@ public sealed class BlockCodec : IDisposable
 
         try
         {
-            return (_decompressor ??= new Decompressor()).TryUnwrap(stored, block, out var written)
-                && written == block.Length;
+            _decoder ??= new ZstandardDecoder(WindowLog2Max);
+            _decoder.Reset();
+            return _decoder.Decompress(stored, block, out var consumed, out var written) is OperationStatus.Done
+                && consumed == stored.Length && written == block.Length;
         }
-        catch (ZstdException)
+        catch (IOException)
         {
-            return false;
+            return false; // The frame needs a larger window.
         }
     }
 
     public void Dispose()
     {
-        _compressor?.Dispose();
-        _decompressor?.Dispose();
+        _encoder?.Dispose();
+        _decoder?.Dispose();
     }
 }

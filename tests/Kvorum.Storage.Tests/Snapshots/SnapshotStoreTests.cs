@@ -319,6 +319,8 @@ public sealed class SnapshotStoreTests : IDisposable
 
     [Theory]
     [InlineData("11000000 64000000 28b52ffd004845000010787801003f012c", true)]
+    [InlineData("11000000 64000000 28b52ffd00a845000010787801003f012c", false)] // It needs a window of 2 GiB.
+    [InlineData("12000000 64000000 28b52ffd004845000010787801003f012c00", false)] // A byte follows the frame.
     [InlineData("03000000 03000000 787878", true)]
     [InlineData("11000000 63000000 28b52ffd004845000010787801003f012c", false)] // It is longer than it says.
     [InlineData("11000000 65000000 28b52ffd004845000010787801003f012c", false)]

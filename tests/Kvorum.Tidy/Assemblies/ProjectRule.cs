@@ -39,7 +39,7 @@ internal sealed record ProjectRule(
             [.. PureFrameworks, "System.Security.Cryptography"]), // SHA-256
         new("Kvorum.RocksDb", "Kvorum.RocksDb",
             ["Kvorum.Kv", "Kvorum.Raft", "Kvorum.Storage", "Kvorum.Server", "Kvorum.Server.Hosting"], ["RocksDB"]),
-        new("Kvorum.Storage", "Kvorum.Storage", ["Kvorum.Raft"], ["ZstdSharp.Port"]),
+        new("Kvorum.Storage", "Kvorum.Storage", ["Kvorum.Raft"], []),
         new("Kvorum.Node", "Kvorum.Node", ["Kvorum.Raft", "Kvorum.Kv", "Kvorum.Storage"], []),
         new("Kvorum.Retries", "Kvorum.Retries", [], []),
         new("Kvorum.Simulator", "Kvorum.Simulator",
@@ -54,7 +54,7 @@ internal sealed record ProjectRule(
             [.. BelowServer, "Kvorum.Server", "Kvorum.Server.Backup"], ["Google.Protobuf"]),
         new("Kvorum.Server.Hosting", "Kvorum.Server.Hosting",
             [.. BelowServer, "Kvorum.Server", "Kvorum.Server.Backup", "Kvorum.Server.Api"],
-            [.. ServerPackages, "ZstdSharp.Port"]),
+            ServerPackages),
         new("Kvorum.Server.Buckets", "Kvorum.Server.Buckets", ["Kvorum.Server", "Kvorum.Server.Backup"],
             ["AWSSDK.S3", "AWSSDK.SecurityToken", "AWSSDK.SSO", "AWSSDK.SSOOIDC"]),
         new("Kvorum.Orleans", "Kvorum.Orleans", ["Kvorum.Client"], ["Microsoft.Orleans.Reminders"]),
