@@ -17,7 +17,7 @@ public sealed partial class KvorumNode
     public Migration? Migration => _recovery.Machine.Migration is { IsRestore: false } copy ? copy : null;
 
     public async Task<CommandResult> ReadAsync(
-        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
+        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken)
     {
         var problem = CommandValidation.Check(txn, _options.Limits);
         if (problem is not null || !txn.IsReadOnly)
@@ -28,11 +28,11 @@ public sealed partial class KvorumNode
 
         if (consistency is Consistency.Linearizable)
         {
-            await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
+            await _queries.CatchUpAsync(timeout, cancellationToken).ConfigureAwait(false);
         }
         else if (IsOutdated)
         {
-            await WaitUntilCurrentAsync(timeout, cancel).ConfigureAwait(false);
+            await WaitUntilCurrentAsync(timeout, cancellationToken).ConfigureAwait(false);
         }
 
         using var view = OpenCheckedView();
@@ -45,7 +45,8 @@ public sealed partial class KvorumNode
         return _recovery.Machine.Alarms;
     }
 
-    public async Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel)
+    public async Task<LeaseStatus?> FindLeaseAsync(
+        long id, bool withKeys, TimeSpan timeout, CancellationToken cancellationToken)
     {
         await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
         var lease = await AskApplierAsync(machine => machine.FindLease(id, withKeys), cancel).ConfigureAwait(false);

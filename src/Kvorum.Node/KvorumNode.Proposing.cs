@@ -16,8 +16,8 @@ public sealed partial class KvorumNode
 
     void INode.ClaimMemory(long bytes) => MemoryArbiter.ClaimedBytes = bytes;
 
-    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
-        ProposeAsync(command, cost: null, timeline: null, timeout, cancel);
+    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancellationToken) =>
+        ProposeAsync(command, cost: null, timeline: null, timeout, cancellationToken);
 
     WriteCost INode.Estimate(Command command, IEngineView view) => Admission.Gate.Measure(command, view);
 

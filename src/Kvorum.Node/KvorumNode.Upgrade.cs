@@ -10,18 +10,20 @@ public sealed partial class KvorumNode
 
     internal PeerVersions Versions => _fence.Own;
 
-    public async Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel)
+    public async Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         var start = _time.GetTimestamp();
         var version = _options.SupportedVersion;
-        await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false); // The membership must be current.
+
+        // The membership must be current.
+        await _queries.CatchUpAsync(timeout, cancellationToken).ConfigureAwait(false);
         if (Status.ClusterVersion < version && BeginFinalizing() is { } obstacles)
         {
             throw new ClusterVersionException($"Cannot finalize cluster version {version}. {obstacles}");
         }
 
         await WaitForAsync(status => status.ClusterVersion >= version || status.Role is NodeRole.Stopped
-            || _time.GetElapsedTime(start) > timeout).WaitAsync(cancel).ConfigureAwait(false);
+            || _time.GetElapsedTime(start) > timeout).WaitAsync(cancellationToken).ConfigureAwait(false);
         if (Status.ClusterVersion < version)
         {
             throw new OutcomeUnknownException(

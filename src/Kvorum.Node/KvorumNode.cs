@@ -89,7 +89,8 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
 
     StateFiles? INode.Files => Files;
 
-    public Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
+    public Task<RangeResult> ReadAsync(
+        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (consistency is Consistency.Local)
         {
@@ -98,11 +99,11 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
 
         var pending = new PendingRead(
             query, _deadlines.TickOf(timeout), _time.GetTimestamp(), _deadlines.IsShort(timeout));
-        return _queries.ReadAsync(pending, cancel);
+        return _queries.ReadAsync(pending, cancellationToken);
 
         async Task<RangeResult> ReadOnceCurrentAsync()
         {
-            await WaitUntilCurrentAsync(timeout, cancel).ConfigureAwait(false);
+            await WaitUntilCurrentAsync(timeout, cancellationToken).ConfigureAwait(false);
             return ReadLocally(query);
         }
     }

@@ -53,15 +53,16 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     /// <exception cref="TimeoutException">No leader within 30 s.</exception>
     public static async Task<KvorumTestCluster> StartAsync(
         int nodes = 3, int seed = 0, Action<KvorumOptions>? configure = null, ILoggerFactory? loggers = null,
-        CancellationToken cancel = default)
+        CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(nodes, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(nodes, NodesMax);
         var cluster = new KvorumTestCluster(nodes, seed, configure, loggers ?? NullLoggerFactory.Instance);
         try
         {
-            await Task.WhenAll(cluster.Nodes.Select(node => cluster.StartAsync(node, cancel))).ConfigureAwait(false);
-            await cluster.WaitForLeaderAsync(cancel).ConfigureAwait(false);
+            await Task.WhenAll(cluster.Nodes.Select(node => cluster.StartAsync(node, cancellationToken)))
+                .ConfigureAwait(false);
+            await cluster.WaitForLeaderAsync(cancellationToken).ConfigureAwait(false);
             return cluster;
         }
         catch
@@ -82,14 +83,15 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     /// <inheritdoc cref="StartAsync(int, int, Action{KvorumOptions}, ILoggerFactory, CancellationToken)"/>
     public static Task<KvorumTestCluster> StartStableAsync(
         int nodes = 3, int seed = 0, Action<KvorumOptions>? configure = null, ILoggerFactory? loggers = null,
-        CancellationToken cancel = default) =>
-        StartAsync(nodes, seed, configure + (options => options.HasStableLeadership = true), loggers, cancel);
+        CancellationToken cancellationToken = default) =>
+        StartAsync(
+            nodes, seed, configure + (options => options.HasStableLeadership = true), loggers, cancellationToken);
 
     /// <summary>
     /// Restarts a stopped node with its data. Completes when it accepts requests, possibly before it knows a leader.
     /// </summary>
     /// <exception cref="InvalidOperationException">The node is already running.</exception>
-    public async Task StartAsync(KvorumTestNode node, CancellationToken cancel = default)
+    public async Task StartAsync(KvorumTestNode node, CancellationToken cancellationToken = default)
     {
         RequireOwn(node);
         if (node.IsRunning)
@@ -100,7 +102,8 @@ public sealed class KvorumTestCluster : IAsyncDisposable
         node.IsOnNetwork = true; // Set this first, because the node contacts its peers before its startup completes.
         try
         {
-            node.Begin(await KvorumServer.StartAsync(OptionsOf(node), _loggers, cancel).ConfigureAwait(false));
+            node.Begin(await KvorumServer.StartAsync(OptionsOf(node), _loggers, cancellationToken)
+                .ConfigureAwait(false));
         }
         catch
         {
@@ -206,7 +209,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     /// <exception cref="TimeoutException">
     /// There was no such leader within 30 s; the message gives each node's state.
     /// </exception>
-    public async Task<KvorumTestNode> WaitForLeaderAsync(CancellationToken cancel = default)
+    public async Task<KvorumTestNode> WaitForLeaderAsync(CancellationToken cancellationToken = default)
     {
         var begun = TimeProvider.System.GetTimestamp();
         while (TimeProvider.System.GetElapsedTime(begun) < LeaderWaitMax)
@@ -216,7 +219,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
                 return leader;
             }
 
-            await Task.Delay(PollInterval, cancel).ConfigureAwait(false);
+            await Task.Delay(PollInterval, cancellationToken).ConfigureAwait(false);
         }
 
         var known = Nodes.Select(node => node.IsRunning

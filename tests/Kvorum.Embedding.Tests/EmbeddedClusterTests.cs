@@ -16,8 +16,8 @@ public sealed class EmbeddedClusterTests
         await using var programs = new ProgramSet(3);
         await programs.StartAllAsync();
         await programs.Kvorum(1).PutTextAsync("colour", "red", Until.Cancel);
-        Assert.Equal("red", await programs.Kvorum(2).GetTextAsync("colour", cancel: Until.Cancel));
-        Assert.Equal("red", await programs.Kvorum(3).GetTextAsync("colour", cancel: Until.Cancel));
+        Assert.Equal("red", await programs.Kvorum(2).GetTextAsync("colour", Until.Cancel));
+        Assert.Equal("red", await programs.Kvorum(3).GetTextAsync("colour", Until.Cancel));
 
         var leader = await programs.LeaderAsync();
         var term = programs.Kvorum(leader).Status.Term;
@@ -28,7 +28,7 @@ public sealed class EmbeddedClusterTests
         Assert.Equal(term + 1, programs.Kvorum(other).Status.Term); // Handed over: nobody had to campaign twice.
 
         await programs.StartAsync(leader);
-        Assert.Equal("blue", await programs.Kvorum(leader).GetTextAsync("colour", cancel: Until.Cancel));
+        Assert.Equal("blue", await programs.Kvorum(leader).GetTextAsync("colour", Until.Cancel));
     }
 
     [Fact]
@@ -48,7 +48,7 @@ public sealed class EmbeddedClusterTests
 
         await Until.TrueAsync("the new program votes", () => programs.Kvorum(1).Status.Members.Count(
             member => member.IsVoter) == 2);
-        Assert.Equal("red", await programs.Kvorum(2).GetTextAsync("colour", cancel: Until.Cancel));
+        Assert.Equal("red", await programs.Kvorum(2).GetTextAsync("colour", Until.Cancel));
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class EmbeddedClusterTests
             "the removed node is unhealthy",
             async () => await HealthAsync(programs, gone) is HealthStatus.Unhealthy);
         var error = await Assert.ThrowsAsync<NodeStoppedException>(
-            () => kvorum.GetTextAsync("colour", cancel: Until.Cancel));
+            () => kvorum.GetTextAsync("colour", Until.Cancel));
         Assert.Contains("removed from its cluster", error.Message, StringComparison.Ordinal);
         Assert.Equal(503, (await programs.GetAsync(gone, "/kvorum/livez")).Status);
         Assert.Equal(503, (await programs.GetAsync(gone, "/kvorum/v1/kv/colour")).Status);
@@ -91,7 +91,7 @@ public sealed class EmbeddedClusterTests
         await kvorum.PutTextAsync("colour", "red", Until.Cancel);
 
         Assert.Equal(401, (await programs.GetAsync(1, "/kvorum/v1/kv/colour")).Status);
-        Assert.Equal("red", await kvorum.GetTextAsync("colour", cancel: Until.Cancel));
+        Assert.Equal("red", await kvorum.GetTextAsync("colour", Until.Cancel));
     }
 
     [Fact]
@@ -105,7 +105,7 @@ public sealed class EmbeddedClusterTests
         await Assert.ThrowsAsync<NoLeaderException>(
             () => programs.Kvorum(1).PutTextAsync("colour", "red", Until.Cancel));
         await Assert.ThrowsAsync<ReadTimeoutException>(
-            () => programs.Kvorum(1).GetTextAsync("colour", cancel: Until.Cancel));
+            () => programs.Kvorum(1).GetTextAsync("colour", Until.Cancel));
         Assert.Null(await programs.Kvorum(1).GetTextAsync("colour", Consistency.Local, Until.Cancel));
     }
 

@@ -55,7 +55,7 @@ public sealed class EmbeddedNodeTests
         await app.StopAsync(Until.Cancel);
 
         await Assert.ThrowsAsync<NodeStoppedException>(() => kvorum.PutTextAsync("colour", "blue", Until.Cancel));
-        await Assert.ThrowsAsync<NodeStoppedException>(() => kvorum.GetTextAsync("colour", cancel: Until.Cancel));
+        await Assert.ThrowsAsync<NodeStoppedException>(() => kvorum.GetTextAsync("colour", Until.Cancel));
         await Assert.ThrowsAsync<NodeStoppedException>(
             () => kvorum.GetTextAsync("colour", Consistency.Local, Until.Cancel));
         Assert.Equal(HealthStatus.Unhealthy, await HealthAsync(app));
@@ -71,7 +71,7 @@ public sealed class EmbeddedNodeTests
         await using var app = builder.Build();
         await app.StartAsync(Until.Cancel);
         var kvorum = app.Services.GetRequiredService<IKvorum>();
-        Assert.Equal("hello", await kvorum.GetTextAsync("greeting", cancel: Until.Cancel));
+        Assert.Equal("hello", await kvorum.GetTextAsync("greeting", Until.Cancel));
 
         await app.StopAsync(Until.Cancel); // Greeter writes once more in its own stop.
         Assert.True(app.Services.GetServices<IHostedService>().OfType<Greeter>().Single().HasSaidGoodbye);
@@ -100,7 +100,7 @@ public sealed class EmbeddedNodeTests
         var second = app.Services.GetRequiredKeyedService<IKvorum>("p2");
 
         await first.PutTextAsync("colour", "red", Until.Cancel);
-        Assert.Equal("red", await second.GetTextAsync("colour", cancel: Until.Cancel));
+        Assert.Equal("red", await second.GetTextAsync("colour", Until.Cancel));
         Assert.Equal("p1", ((GatedKvorum)first).Status.Name);
         Assert.Equal("p2", ((GatedKvorum)second).Status.Name);
         Assert.Contains("\"id\":\"p2\"", (await programs.GetAsync(1, "/second/")).Body, StringComparison.Ordinal);
@@ -167,7 +167,7 @@ public sealed class EmbeddedNodeTests
             }
         });
         await Until.TrueAsync("the node is unhealthy", async () => await HealthAsync(app) is HealthStatus.Unhealthy);
-        await Assert.ThrowsAsync<NodeStoppedException>(() => kvorum.GetTextAsync("colour", cancel: Until.Cancel));
+        await Assert.ThrowsAsync<NodeStoppedException>(() => kvorum.GetTextAsync("colour", Until.Cancel));
         Assert.Equal(404, (await programs.GetAsync(1, "/of-the-program")).Status);
     }
 

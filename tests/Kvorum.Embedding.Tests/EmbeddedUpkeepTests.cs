@@ -84,7 +84,7 @@ public sealed class EmbeddedUpkeepTests
         Assert.Equal([usage.Total], (await client.Quotas.ListAsync(Cancel)).Prefixes);
         Assert.Single((await client.Quotas.GetLoadAsync(Cancel)).Nodes);
         await Assert.ThrowsAsync<QuotaExceededException>(
-            () => programs.Kvorum(1).PutTextAsync("a/more", "v", cancel: Cancel));
+            () => programs.Kvorum(1).PutTextAsync("a/more", "v", Cancel));
     }
 
     [Fact]
@@ -118,8 +118,8 @@ public sealed class EmbeddedUpkeepTests
 
         Assert.Contains("UseRocksDb()", refused.Message, StringComparison.Ordinal);
         Assert.NotEmpty(Directory.GetFiles(Path.Combine(programs.DataPath, "p1", "engine"), "MANIFEST-*"));
-        Assert.Equal("memory", await programs.Kvorum(1).GetTextAsync("before", cancel: Cancel));
-        Assert.Equal("rocksdb", await programs.Kvorum(1).GetTextAsync("after", cancel: Cancel));
+        Assert.Equal("memory", await programs.Kvorum(1).GetTextAsync("before", Cancel));
+        Assert.Equal("rocksdb", await programs.Kvorum(1).GetTextAsync("after", Cancel));
     }
 
     [Fact]
@@ -131,7 +131,7 @@ public sealed class EmbeddedUpkeepTests
 
         await Wait.UntilAsync("a restart on the thread of a read", Wait.Usual, ReadAndRestartAsync);
 
-        Assert.Equal("kept", await programs.Kvorum(1).GetTextAsync("key", cancel: Cancel));
+        Assert.Equal("kept", await programs.Kvorum(1).GetTextAsync("key", Cancel));
 
         // A read that has already ended continues on the caller's thread, which holds no view.
         Task<bool> ReadAndRestartAsync()

@@ -43,7 +43,7 @@ public sealed class InProcessClientTests
             () => first.GetAsync("stock/tea", Brief, Cancel));
 
         await programs.StartAsync(leader);
-        await programs.App(followers[0]).Services.WaitForKvorumAsync(cancel: Cancel);
+        await programs.App(followers[0]).Services.WaitForKvorumAsync(Cancel);
         Assert.Equal("7", (await first.GetAsync("stock/tea", cancellationToken: Cancel))?.Text);
     }
 
@@ -92,7 +92,7 @@ public sealed class InProcessClientTests
             Assert.Equal(allows ? null : typeof(ArgumentException), error?.GetType());
         }
 
-        Assert.Equal(allows, await programs.Kvorum(1).GetTextAsync("a", cancel: Cancel) is not null);
+        Assert.Equal(allows, await programs.Kvorum(1).GetTextAsync("a", Cancel) is not null);
     }
 
     [Fact]
@@ -103,7 +103,7 @@ public sealed class InProcessClientTests
         await using var app = builder.Build();
 
         await Assert.ThrowsAsync<Microsoft.Extensions.Options.OptionsValidationException>(
-            () => app.Services.WaitForKvorumAsync(cancel: Cancel));
+            () => app.Services.WaitForKvorumAsync(Cancel));
         var error = await Assert.ThrowsAsync<KvorumUnavailableException>(() => app.Services
             .GetRequiredService<KvorumClient>().GetAsync("a", new() { Timeout = TimeSpan.FromSeconds(2) }, Cancel));
 
@@ -188,7 +188,7 @@ public sealed class InProcessClientTests
         var audit = Path.Combine(programs.DataPath, "audit.log");
         var app = await programs.StartAsync(
             1, options => options.Auth = new() { IsRequired = true, BcryptCost = 4, AuditLogPath = audit });
-        await app.Services.WaitForKvorumAsync(cancel: Cancel);
+        await app.Services.WaitForKvorumAsync(Cancel);
         var (own, options) = (programs.Client(1), app.Services.GetKvorumClientOptions());
         await own.Auth.AddUserAsync("root", "secret", Cancel);
         await own.Auth.GrantRoleAsync("root", "root", Cancel);
@@ -212,7 +212,7 @@ public sealed class InProcessClientTests
     {
         await using var programs = new ProgramSet(1);
         var app = await programs.StartAsync(1, options => options.Auth = new() { BcryptCost = 4 });
-        await app.Services.WaitForKvorumAsync(cancel: Cancel);
+        await app.Services.WaitForKvorumAsync(Cancel);
         var own = programs.Client(1);
         await own.Auth.AddUserAsync("root", "secret", Cancel);
         await own.Auth.GrantRoleAsync("root", "root", Cancel);
@@ -240,7 +240,7 @@ public sealed class InProcessClientTests
     [InlineData(false, "none")]
     public async Task The_applications_own_client_wins(bool isWeb, string own)
     {
-        await using var other = await KvorumTestCluster.StartAsync(nodes: 1, cancel: Cancel);
+        await using var other = await KvorumTestCluster.StartAsync(nodes: 1, cancellationToken: Cancel);
         await other.Nodes[0].Kvorum.PutTextAsync("where", "other", Cancel);
         await using var programs = new ProgramSet(1);
         var url = other.Nodes[0].ClientUrl.ToString();
@@ -273,13 +273,13 @@ public sealed class InProcessClientTests
 
         Assert.Null(services.GetService<KvorumClient>());
         Assert.Equal(
-            "b", await services.GetRequiredKeyedService<Node.IKvorum>("orders").GetTextAsync("a", cancel: Cancel));
+            "b", await services.GetRequiredKeyedService<Node.IKvorum>("orders").GetTextAsync("a", Cancel));
     }
 
     [Fact]
     public async Task A_test_nodes_client_and_its_watch_survive_a_crash()
     {
-        await using var cluster = await KvorumTestCluster.StartAsync(nodes: 1, cancel: Cancel);
+        await using var cluster = await KvorumTestCluster.StartAsync(nodes: 1, cancellationToken: Cancel);
         var node = cluster.Nodes[0];
         using var client = new KvorumClient(node.ClientOptions);
         await using var stock = await DistributedDictionary<int>.OpenAsync(client, "stock", cancellationToken: Cancel);

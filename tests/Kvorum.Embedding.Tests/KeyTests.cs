@@ -16,21 +16,22 @@ public sealed class KeyTests : IAsyncLifetime
 
     private IKvorum Kvorum => _cluster!.Nodes[0].Kvorum; // Started before each test.
 
-    public async ValueTask InitializeAsync() => _cluster = await KvorumTestCluster.StartAsync(1, cancel: Cancel);
+    public async ValueTask InitializeAsync() =>
+        _cluster = await KvorumTestCluster.StartAsync(1, cancellationToken: Cancel);
 
     public async ValueTask DisposeAsync() => await _cluster!.DisposeAsync();
 
     [Fact]
     public async Task A_text_is_there_until_it_is_deleted()
     {
-        Assert.Null(await Kvorum.GetTextAsync("größe", cancel: Cancel));
+        Assert.Null(await Kvorum.GetTextAsync("größe", Cancel));
         var revision = await Kvorum.PutTextAsync("größe", "10 €", Cancel);
 
-        Assert.Equal("10 €", await Kvorum.GetTextAsync("größe", cancel: Cancel));
-        Assert.Equal(new Versioned<string>("10 €", revision), await Kvorum.FindTextAsync("größe", cancel: Cancel));
+        Assert.Equal("10 €", await Kvorum.GetTextAsync("größe", Cancel));
+        Assert.Equal(new Versioned<string>("10 €", revision), await Kvorum.FindTextAsync("größe", Cancel));
         Assert.True(await Kvorum.DeleteAsync("größe", Cancel));
         Assert.False(await Kvorum.DeleteAsync("größe", Cancel));
-        Assert.Null(await Kvorum.FindTextAsync("größe", cancel: Cancel));
+        Assert.Null(await Kvorum.FindTextAsync("größe", Cancel));
     }
 
     [Fact]
@@ -38,30 +39,30 @@ public sealed class KeyTests : IAsyncLifetime
     {
         Assert.True(await Kvorum.TryPutTextAsync("colour", "red", 0, Cancel));
         Assert.False(await Kvorum.TryPutTextAsync("colour", "green", 0, Cancel));
-        var found = await Kvorum.FindTextAsync("colour", cancel: Cancel);
+        var found = await Kvorum.FindTextAsync("colour", Cancel);
 
         Assert.True(await Kvorum.TryPutTextAsync("colour", "blue", found!.Revision, Cancel));
         Assert.False(await Kvorum.TryPutTextAsync("colour", "green", found.Revision, Cancel));
         Assert.False(await Kvorum.TryDeleteAsync("colour", found.Revision, Cancel));
-        Assert.Equal("blue", await Kvorum.GetTextAsync("colour", cancel: Cancel));
+        Assert.Equal("blue", await Kvorum.GetTextAsync("colour", Cancel));
 
-        found = await Kvorum.FindTextAsync("colour", cancel: Cancel);
+        found = await Kvorum.FindTextAsync("colour", Cancel);
         Assert.True(await Kvorum.TryDeleteAsync("colour", found!.Revision, Cancel));
-        Assert.Null(await Kvorum.GetTextAsync("colour", cancel: Cancel));
+        Assert.Null(await Kvorum.GetTextAsync("colour", Cancel));
     }
 
     [Fact]
     public async Task An_object_keeps_its_values_and_goes_by_revision_too()
     {
-        Assert.Null(await Kvorum.GetJsonAsync<Price>("tea", cancel: Cancel));
+        Assert.Null(await Kvorum.GetJsonAsync<Price>("tea", Cancel));
         await Kvorum.PutJsonAsync("tea", new Price("EUR", 2.50m), Cancel);
-        Assert.Equal("""{"currency":"EUR","amount":2.50}""", await Kvorum.GetTextAsync("tea", cancel: Cancel));
+        Assert.Equal("""{"currency":"EUR","amount":2.50}""", await Kvorum.GetTextAsync("tea", Cancel));
 
-        var found = await Kvorum.FindJsonAsync<Price>("tea", cancel: Cancel);
+        var found = await Kvorum.FindJsonAsync<Price>("tea", Cancel);
         Assert.Equal(new Price("EUR", 2.50m), found!.Value);
         Assert.True(await Kvorum.TryPutJsonAsync("tea", found.Value! with { Amount = 3 }, found.Revision, Cancel));
         Assert.False(await Kvorum.TryPutJsonAsync("tea", found.Value with { Amount = 4 }, found.Revision, Cancel));
-        Assert.Equal(3, (await Kvorum.GetJsonAsync<Price>("tea", cancel: Cancel))!.Amount);
+        Assert.Equal(3, (await Kvorum.GetJsonAsync<Price>("tea", Cancel))!.Amount);
     }
 
     [Fact]
@@ -70,7 +71,7 @@ public sealed class KeyTests : IAsyncLifetime
         await Kvorum.PutJsonAsync("pair", ("tea", 3), Cancel);
         await Assert.ThrowsAsync<ArgumentException>(() => Kvorum.PutJsonAsync("pair", new Stack<int>([1, 2]), Cancel));
 
-        Assert.Equal(("tea", 3), await Kvorum.GetJsonAsync<(string, int)>("pair", cancel: Cancel));
+        Assert.Equal(("tea", 3), await Kvorum.GetJsonAsync<(string, int)>("pair", Cancel));
     }
 
     [Fact]
@@ -78,8 +79,8 @@ public sealed class KeyTests : IAsyncLifetime
     {
         await Kvorum.ProposeAsync(new Put("bytes"u8.ToArray(), new byte[] { 0xFF }), TimeSpan.FromSeconds(5), Cancel);
 
-        await Assert.ThrowsAsync<DecoderFallbackException>(() => Kvorum.GetTextAsync("bytes", cancel: Cancel));
-        await Assert.ThrowsAsync<JsonException>(() => Kvorum.GetJsonAsync<Price>("bytes", cancel: Cancel));
+        await Assert.ThrowsAsync<DecoderFallbackException>(() => Kvorum.GetTextAsync("bytes", Cancel));
+        await Assert.ThrowsAsync<JsonException>(() => Kvorum.GetJsonAsync<Price>("bytes", Cancel));
         await Assert.ThrowsAsync<ArgumentException>(() => Kvorum.PutTextAsync("", "nothing", Cancel));
         await Assert.ThrowsAsync<ArgumentException>(() => Kvorum.PutTextAsync("big", new string('x', 2 << 20), Cancel));
     }

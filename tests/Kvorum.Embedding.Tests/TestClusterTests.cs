@@ -15,7 +15,8 @@ public sealed class TestClusterTests
     [Fact]
     public async Task A_leader_that_is_cut_off_loses_its_place_and_follows_again_when_the_network_is_healed()
     {
-        await using var cluster = await KvorumTestCluster.StartStableAsync(nodes: 3, seed: 42, cancel: Until.Cancel);
+        await using var cluster =
+            await KvorumTestCluster.StartStableAsync(nodes: 3, seed: 42, cancellationToken: Until.Cancel);
         var old = await cluster.WaitForLeaderAsync(Until.Cancel);
         await old.Kvorum.PutTextAsync("colour", "red", Until.Cancel);
 
@@ -37,7 +38,8 @@ public sealed class TestClusterTests
     public async Task Nothing_acknowledged_is_lost_when_messages_are_lost_and_late_and_a_node_is_killed()
     {
         const int Writes = 20;
-        await using var cluster = await KvorumTestCluster.StartAsync(nodes: 3, seed: 7, cancel: Until.Cancel);
+        await using var cluster =
+            await KvorumTestCluster.StartAsync(nodes: 3, seed: 7, cancellationToken: Until.Cancel);
         cluster.Disturb(new LinkFaults { LossRate = 0.02, DelayMax = TimeSpan.FromMilliseconds(10) });
 
         var killed = cluster.PickNode();
@@ -64,7 +66,7 @@ public sealed class TestClusterTests
     [Fact]
     public async Task A_silent_network_keeps_its_connections_and_elects_nobody()
     {
-        await using var cluster = await KvorumTestCluster.StartAsync(nodes: 3, cancel: Until.Cancel);
+        await using var cluster = await KvorumTestCluster.StartAsync(nodes: 3, cancellationToken: Until.Cancel);
         var leader = await cluster.WaitForLeaderAsync(Until.Cancel);
 
         await Until.TrueAsync(
@@ -80,7 +82,7 @@ public sealed class TestClusterTests
     [Fact]
     public async Task A_stable_cluster_keeps_its_leader_through_a_silence_of_several_election_timeouts()
     {
-        await using var cluster = await KvorumTestCluster.StartStableAsync(cancel: Until.Cancel);
+        await using var cluster = await KvorumTestCluster.StartStableAsync(cancellationToken: Until.Cancel);
         await cluster.Nodes.Select(node => (GatedKvorum)node.Kvorum).SettledAsync();
         var leader = await cluster.WaitForLeaderAsync(Until.Cancel);
 
@@ -94,7 +96,7 @@ public sealed class TestClusterTests
     [Fact]
     public async Task A_stopped_node_says_so_and_its_address_is_the_same_after_a_new_start()
     {
-        await using var cluster = await KvorumTestCluster.StartStableAsync(nodes: 3, cancel: Until.Cancel);
+        await using var cluster = await KvorumTestCluster.StartStableAsync(nodes: 3, cancellationToken: Until.Cancel);
         var node = await cluster.WaitForLeaderAsync(Until.Cancel);
         using var http = new HttpClient { BaseAddress = node.ClientUrl };
         Assert.Equal("ok\n", await http.GetStringAsync(new Uri("/livez", UriKind.Relative), Until.Cancel));
@@ -106,14 +108,14 @@ public sealed class TestClusterTests
 
         await cluster.StartAsync(node, Until.Cancel);
         Assert.Equal("ok\n", await http.GetStringAsync(new Uri("/livez", UriKind.Relative), Until.Cancel));
-        Assert.Equal("b", await node.Kvorum.GetTextAsync("a", cancel: Until.Cancel));
+        Assert.Equal("b", await node.Kvorum.GetTextAsync("a", Until.Cancel));
         await Assert.ThrowsAsync<InvalidOperationException>(() => cluster.StartAsync(node, Until.Cancel));
     }
 
     [Fact]
     public async Task The_data_goes_with_the_cluster()
     {
-        var cluster = await KvorumTestCluster.StartAsync(nodes: 1, cancel: Until.Cancel);
+        var cluster = await KvorumTestCluster.StartAsync(nodes: 1, cancellationToken: Until.Cancel);
         var directory = Path.GetDirectoryName(cluster.Nodes[0].DataPath);
         Assert.True(Directory.Exists(directory));
 
@@ -166,7 +168,7 @@ public sealed class TestClusterTests
         {
             try
             {
-                var before = await kvorum.FindTextAsync("last", cancel: Until.Cancel);
+                var before = await kvorum.FindTextAsync("last", Until.Cancel);
                 if (before?.Value == $"{number}")
                 {
                     return true; // The outcome was unknown, and it was written.

@@ -6,11 +6,11 @@ using Kvorum.Server;
 
 namespace Kvorum.Embedding.Tests;
 
-/// <summary>A cancellation token can be passed as usual in .NET, and as in every release.</summary>
+/// <summary>A cancellation token can be passed as usual in .NET.</summary>
 public sealed class TokenTests
 {
     [Fact]
-    public void Every_token_called_cancel_can_also_be_passed_as_cancellationToken_and_without_optional_arguments()
+    public void Every_token_is_called_cancellationToken_and_can_be_passed_without_optional_arguments()
     {
         Type[] types =
         [
@@ -22,10 +22,10 @@ public sealed class TokenTests
             .ToLookup(method => method.GetParameters().LastOrDefault()?.Name);
         var usual = methods["cancellationToken"].Select(method => Signature(method, _ => true)).ToHashSet();
 
-        Assert.NotEmpty(methods["cancel"]);
-        Assert.Empty(methods["cancel"]
-            .SelectMany(method => new[] { Signature(method, _ => true), Signature(method, one => !one.IsOptional) })
-            .Except(usual));
+        Assert.Empty(methods["cancel"]);
+        Assert.NotEmpty(usual);
+        Assert.Empty(methods["cancellationToken"]
+            .Select(method => Signature(method, one => !one.IsOptional)).Except(usual));
     }
 
     [Fact]

@@ -30,7 +30,8 @@ internal abstract class NodeDouble
     /// <summary>The estimate that came with the last proposal.</summary>
     public WriteCost? LastCost { get; private set; }
 
-    public abstract Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel);
+    public abstract Task<CommandResult> ProposeAsync(
+        Command command, TimeSpan timeout, CancellationToken cancellationToken);
 
     public Task<CommandResult> ProposeAsync(
         Command command, WriteCost? cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
@@ -50,7 +51,7 @@ internal abstract class NodeDouble
     public virtual Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
         Task.FromResult(user.IsRoot);
 
-    public virtual Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
+    public virtual Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
 
     /// <summary>Never completes, because a double publishes no status.</summary>

@@ -23,7 +23,7 @@ public interface IKvorum
     /// <param name="timeout">
     /// How long to wait. After a timeout the outcome is unknown, unless nothing had been proposed yet.
     /// </param>
-    /// <param name="cancel">Stops waiting; it does not withdraw the command.</param>
+    /// <param name="cancellationToken">Stops waiting; it does not withdraw the command.</param>
     /// <exception cref="ArgumentException">
     /// A key is empty, or a key, a value or the whole command exceeds the node's limits.
     /// </exception>
@@ -39,14 +39,15 @@ public interface IKvorum
     /// <exception cref="OutcomeUnknownException">Timed out, or the leader was lost, after proposing.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping; nothing was proposed.</exception>
     /// <exception cref="ClusterVersionException">The command needs a higher cluster version.</exception>
-    Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel);
+    Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancellationToken);
 
     /// <summary>Runs a query on this node's state.</summary>
     /// <exception cref="ReadTimeoutException">Linearizable only: no quorum confirmed it in time.</exception>
     /// <exception cref="ClusterCorruptException">An alarm forbids reading.</exception>
     /// <exception cref="OverloadedException">The node's request queue is full; nothing was changed.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
-    Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel);
+    Task<RangeResult> ReadAsync(
+        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken);
 
     /// <summary>
     /// Runs a read-only transaction (<see cref="Txn.IsReadOnly"/>) on this node's state, without writing to the log.
@@ -59,7 +60,8 @@ public interface IKvorum
     /// <exception cref="ClusterCorruptException">An alarm forbids reading.</exception>
     /// <exception cref="OverloadedException">The node's request queue is full; nothing was changed.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
-    Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel);
+    Task<CommandResult> ReadAsync(
+        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken);
 
     /// <summary>
     /// Starts a watch on this node's applied changes; the caller disposes the watcher. Events are always committed, but
@@ -77,7 +79,7 @@ public interface IKvorum
     /// <exception cref="ReadTimeoutException">No quorum confirmed it in time.</exception>
     /// <exception cref="OverloadedException">The node's request queue is full; nothing was changed.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
-    Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel);
+    Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancellationToken);
 
     /// <summary>
     /// Raises the cluster version to the highest that this build supports. Older builds cannot run in the cluster
@@ -89,7 +91,7 @@ public interface IKvorum
     /// Finalization has begun but timed out. It completes in the background once every member has confirmed.
     /// </exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
-    Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel);
+    Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancellationToken);
 }
 
 /// <summary>The current state of a lease.</summary>

@@ -24,8 +24,8 @@ public static class JsonKeys
     /// <exception cref="JsonException">The value is not valid JSON for this type.</exception>
     public static async Task<T?> GetJsonAsync<T>(
         this IKvorum kvorum, string key, JsonTypeInfo<T> type, Consistency consistency = Consistency.Linearizable,
-        CancellationToken cancel = default) =>
-        await KeyCalls.FindAsync(kvorum, key, consistency, cancel).ConfigureAwait(false) is { } found
+        CancellationToken cancellationToken = default) =>
+        await KeyCalls.FindAsync(kvorum, key, consistency, cancellationToken).ConfigureAwait(false) is { } found
             ? ExactJson<T>.Of(type).Read(found.Value)
             : default;
 
@@ -34,8 +34,8 @@ public static class JsonKeys
     [RequiresDynamicCode(Trimming)]
     public static Task<T?> GetJsonAsync<T>(
         this IKvorum kvorum, string key, Consistency consistency = Consistency.Linearizable,
-        CancellationToken cancel = default) =>
-        kvorum.GetJsonAsync(key, TypeOf<T>(), consistency, cancel);
+        CancellationToken cancellationToken = default) =>
+        kvorum.GetJsonAsync(key, TypeOf<T>(), consistency, cancellationToken);
 
     /// <summary>
     /// Reads a value with its revision, for <c>TryPutJsonAsync</c>; returns null if the key does not exist.
@@ -43,8 +43,8 @@ public static class JsonKeys
     /// <exception cref="JsonException">The value is not valid JSON for this type.</exception>
     public static async Task<Versioned<T?>?> FindJsonAsync<T>(
         this IKvorum kvorum, string key, JsonTypeInfo<T> type, Consistency consistency = Consistency.Linearizable,
-        CancellationToken cancel = default) =>
-        await KeyCalls.FindAsync(kvorum, key, consistency, cancel).ConfigureAwait(false) is { } found
+        CancellationToken cancellationToken = default) =>
+        await KeyCalls.FindAsync(kvorum, key, consistency, cancellationToken).ConfigureAwait(false) is { } found
             ? new Versioned<T?>(ExactJson<T>.Of(type).Read(found.Value), found.ModRevision)
             : null;
 
@@ -53,45 +53,47 @@ public static class JsonKeys
     [RequiresDynamicCode(Trimming)]
     public static Task<Versioned<T?>?> FindJsonAsync<T>(
         this IKvorum kvorum, string key, Consistency consistency = Consistency.Linearizable,
-        CancellationToken cancel = default) =>
-        kvorum.FindJsonAsync(key, TypeOf<T>(), consistency, cancel);
+        CancellationToken cancellationToken = default) =>
+        kvorum.FindJsonAsync(key, TypeOf<T>(), consistency, cancellationToken);
 
     /// <summary>Writes a value as JSON. Completes and fails like <see cref="TextKeys.PutTextAsync"/>.</summary>
     /// <returns>The revision of the write.</returns>
     public static Task<long> PutJsonAsync<T>(
-        this IKvorum kvorum, string key, T value, JsonTypeInfo<T> type, CancellationToken cancel = default) =>
+        this IKvorum kvorum, string key, T value, JsonTypeInfo<T> type,
+        CancellationToken cancellationToken = default) =>
         value is null
             ? throw new ArgumentNullException(nameof(value),
                 "Expected an object, found null, which is indistinguishable from a missing key.")
-            : KeyCalls.PutAsync(kvorum, key, Serialize(kvorum, value, type), cancel);
+            : KeyCalls.PutAsync(kvorum, key, Serialize(kvorum, value, type), cancellationToken);
 
     /// <inheritdoc cref="PutJsonAsync{T}(IKvorum, string, T, JsonTypeInfo{T}, CancellationToken)"/>
     [RequiresUnreferencedCode(Trimming)]
     [RequiresDynamicCode(Trimming)]
     public static Task<long> PutJsonAsync<T>(
-        this IKvorum kvorum, string key, T value, CancellationToken cancel = default) =>
-        kvorum.PutJsonAsync(key, value, TypeOf<T>(), cancel);
+        this IKvorum kvorum, string key, T value, CancellationToken cancellationToken = default) =>
+        kvorum.PutJsonAsync(key, value, TypeOf<T>(), cancellationToken);
 
     /// <summary>Writes a value as JSON if the key is unchanged, like <see cref="TextKeys.TryPutTextAsync"/>.</summary>
     /// <param name="expectedRevision">The revision from <c>FindJsonAsync</c>; 0 if the key must not exist.</param>
     /// <returns>False if the key's revision differs; nothing was changed.</returns>
     public static Task<bool> TryPutJsonAsync<T>(
         this IKvorum kvorum, string key, T value, long expectedRevision, JsonTypeInfo<T> type,
-        CancellationToken cancel = default) =>
+        CancellationToken cancellationToken = default) =>
         KeyCalls.TryAsync(
             kvorum, key, expectedRevision,
             new TxnOperation
             {
                 Put = new Put(KeyCalls.BytesOf(key), Serialize(kvorum, value, type)),
             },
-            cancel);
+            cancellationToken);
 
     /// <inheritdoc cref="TryPutJsonAsync{T}(IKvorum, string, T, long, JsonTypeInfo{T}, CancellationToken)"/>
     [RequiresUnreferencedCode(Trimming)]
     [RequiresDynamicCode(Trimming)]
     public static Task<bool> TryPutJsonAsync<T>(
-        this IKvorum kvorum, string key, T value, long expectedRevision, CancellationToken cancel = default) =>
-        kvorum.TryPutJsonAsync(key, value, expectedRevision, TypeOf<T>(), cancel);
+        this IKvorum kvorum, string key, T value, long expectedRevision,
+        CancellationToken cancellationToken = default) =>
+        kvorum.TryPutJsonAsync(key, value, expectedRevision, TypeOf<T>(), cancellationToken);
 
     [RequiresUnreferencedCode(Trimming)]
     [RequiresDynamicCode(Trimming)]

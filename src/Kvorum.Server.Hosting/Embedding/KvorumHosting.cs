@@ -82,8 +82,8 @@ public static class KvorumHosting
     /// <exception cref="IOException">A port is busy, or the data directory is unusable.</exception>
     /// <exception cref="NodeStoppedException">The node failed, or was removed from its cluster.</exception>
     public static Task WaitForKvorumAsync(
-        this IServiceProvider services, string? name = null, CancellationToken cancel = default) =>
-        NodeOf(services, name, nameof(WaitForKvorumAsync)).WaitForQuorumAsync(cancel);
+        this IServiceProvider services, string? name = null, CancellationToken cancellationToken = default) =>
+        NodeOf(services, name, nameof(WaitForKvorumAsync)).WaitForQuorumAsync(cancellationToken);
 
     /// <summary>
     /// Serves the node's HTTP routes on the application's ports, under a prefix: <c>/kvorum/v1/kv/…</c>,

@@ -21,8 +21,8 @@ public static class TextKeys
     /// <exception cref="System.Text.DecoderFallbackException">The value is not valid UTF-8.</exception>
     public static async Task<string?> GetTextAsync(
         this IKvorum kvorum, string key, Consistency consistency = Consistency.Linearizable,
-        CancellationToken cancel = default) =>
-        await KeyCalls.FindAsync(kvorum, key, consistency, cancel).ConfigureAwait(false) is { } found
+        CancellationToken cancellationToken = default) =>
+        await KeyCalls.FindAsync(kvorum, key, consistency, cancellationToken).ConfigureAwait(false) is { } found
             ? KeyCalls.Utf8.GetString(found.Value)
             : null;
 
@@ -32,8 +32,8 @@ public static class TextKeys
     /// </summary>
     public static async Task<Versioned<string>?> FindTextAsync(
         this IKvorum kvorum, string key, Consistency consistency = Consistency.Linearizable,
-        CancellationToken cancel = default) =>
-        await KeyCalls.FindAsync(kvorum, key, consistency, cancel).ConfigureAwait(false) is { } found
+        CancellationToken cancellationToken = default) =>
+        await KeyCalls.FindAsync(kvorum, key, consistency, cancellationToken).ConfigureAwait(false) is { } found
             ? new Versioned<string>(KeyCalls.Utf8.GetString(found.Value), found.ModRevision)
             : null;
 
@@ -43,8 +43,8 @@ public static class TextKeys
     /// <exception cref="OutcomeUnknownException">The write may have been applied, or may still be.</exception>
     /// <exception cref="CommandRefusedException">An alarm forbids it; nothing was changed.</exception>
     public static Task<long> PutTextAsync(
-        this IKvorum kvorum, string key, string value, CancellationToken cancel = default) =>
-        KeyCalls.PutAsync(kvorum, key, KeyCalls.Utf8.GetBytes(value), cancel);
+        this IKvorum kvorum, string key, string value, CancellationToken cancellationToken = default) =>
+        KeyCalls.PutAsync(kvorum, key, KeyCalls.Utf8.GetBytes(value), cancellationToken);
 
     /// <summary>Writes a text value if the key is unchanged since a revision (compare-and-swap).</summary>
     /// <param name="expectedRevision">
@@ -53,22 +53,25 @@ public static class TextKeys
     /// <returns>False if the key's revision differs; nothing was changed.</returns>
     /// <exception cref="OutcomeUnknownException">The write may have been applied, or may still be.</exception>
     public static Task<bool> TryPutTextAsync(
-        this IKvorum kvorum, string key, string value, long expectedRevision, CancellationToken cancel = default) =>
+        this IKvorum kvorum, string key, string value, long expectedRevision,
+        CancellationToken cancellationToken = default) =>
         KeyCalls.TryAsync(
             kvorum, key, expectedRevision,
-            new TxnOperation { Put = new Put(KeyCalls.BytesOf(key), KeyCalls.Utf8.GetBytes(value)) }, cancel);
+            new TxnOperation { Put = new Put(KeyCalls.BytesOf(key), KeyCalls.Utf8.GetBytes(value)) },
+            cancellationToken);
 
     /// <summary>Deletes a key unconditionally. Fails like <see cref="PutTextAsync"/>.</summary>
     /// <returns>Whether the key existed.</returns>
-    public static Task<bool> DeleteAsync(this IKvorum kvorum, string key, CancellationToken cancel = default) =>
-        KeyCalls.DeleteAsync(kvorum, key, cancel);
+    public static Task<bool> DeleteAsync(
+        this IKvorum kvorum, string key, CancellationToken cancellationToken = default) =>
+        KeyCalls.DeleteAsync(kvorum, key, cancellationToken);
 
     /// <summary>Deletes a key if it is unchanged since a revision.</summary>
     /// <param name="expectedRevision">The revision from <see cref="FindTextAsync"/>.</param>
     /// <returns>False if the key's revision differs; nothing was changed.</returns>
     public static Task<bool> TryDeleteAsync(
-        this IKvorum kvorum, string key, long expectedRevision, CancellationToken cancel = default) =>
+        this IKvorum kvorum, string key, long expectedRevision, CancellationToken cancellationToken = default) =>
         KeyCalls.TryAsync(
             kvorum, key, expectedRevision,
-            new TxnOperation { DeleteRange = new DeleteRange(KeyCalls.BytesOf(key), default) }, cancel);
+            new TxnOperation { DeleteRange = new DeleteRange(KeyCalls.BytesOf(key), default) }, cancellationToken);
 }

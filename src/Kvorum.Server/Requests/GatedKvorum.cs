@@ -28,24 +28,28 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
 
     public bool IsAuthKnown => gate().IsAuthKnown;
 
-    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
+    public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancellationToken) =>
         ForCaller(IsTraced
             ? LocalSpans.RunAsync(
-                command.Kind.ToString(), Status, (self: this, command, timeout, cancel),
-                static call => call.self.SubmitAsync(call.command, call.timeout, call.cancel))
-            : SubmitAsync(command, timeout, cancel));
+                command.Kind.ToString(), Status, (self: this, command, timeout, cancellationToken),
+                static call => call.self.SubmitAsync(call.command, call.timeout, call.cancellationToken))
+            : SubmitAsync(command, timeout, cancellationToken));
 
     public Task<RangeResult> ReadAsync(
-        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel) => ForCaller(IsTraced
-        ? LocalSpans.RunAsync("Range", Status, (self: this, query, consistency, timeout, cancel), static call =>
-            call.self.Running.ReadAsync(call.query, call.consistency, call.timeout, call.cancel))
-        : Running.ReadAsync(query, consistency, timeout, cancel));
+        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken) =>
+        ForCaller(IsTraced
+            ? LocalSpans.RunAsync(
+                "Range", Status, (self: this, query, consistency, timeout, cancellationToken), static call =>
+                    call.self.Running.ReadAsync(call.query, call.consistency, call.timeout, call.cancellationToken))
+            : Running.ReadAsync(query, consistency, timeout, cancellationToken));
 
     public Task<CommandResult> ReadAsync(
-        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel) => ForCaller(IsTraced
-        ? LocalSpans.RunAsync("Txn", Status, (self: this, txn, consistency, timeout, cancel), static call =>
-            call.self.Running.ReadAsync(call.txn, call.consistency, call.timeout, call.cancel))
-        : Running.ReadAsync(txn, consistency, timeout, cancel));
+        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken) =>
+        ForCaller(IsTraced
+            ? LocalSpans.RunAsync(
+                "Txn", Status, (self: this, txn, consistency, timeout, cancellationToken), static call =>
+                    call.self.Running.ReadAsync(call.txn, call.consistency, call.timeout, call.cancellationToken))
+            : Running.ReadAsync(txn, consistency, timeout, cancellationToken));
 
     public async Task<NodeCapture> CaptureAsync(CancellationToken cancel)
     {
@@ -60,8 +64,9 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
 
     public long LeaseSecondsLeft(long id) => Running.LeaseSecondsLeft(id);
 
-    public Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel) =>
-        ForCaller(Running.FindLeaseAsync(id, withKeys, timeout, cancel));
+    public Task<LeaseStatus?> FindLeaseAsync(
+        long id, bool withKeys, TimeSpan timeout, CancellationToken cancellationToken) =>
+        ForCaller(Running.FindLeaseAsync(id, withKeys, timeout, cancellationToken));
 
     public Task<IReadOnlyList<Alarm>> AlarmsAsync(TimeSpan timeout, CancellationToken cancel) =>
         Running.AlarmsAsync(timeout, cancel);
@@ -70,8 +75,8 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
         MemberChange change, bool isDryRun, TimeSpan timeout, CancellationToken cancel) =>
         Running.ChangeMembersAsync(change, isDryRun, timeout, cancel);
 
-    public Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
-        ForCaller(Running.FinalizeUpgradeAsync(timeout, cancel));
+    public Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
+        ForCaller(Running.FinalizeUpgradeAsync(timeout, cancellationToken));
 
     private Task<T> ForCaller<T>(Task<T> call) => isForApplication ? ApplicationCalls.Isolate(call) : call;
 

@@ -79,11 +79,12 @@ internal sealed class FakeKvorum : NodeDouble, INode
         return new(options, gate, directory, recording, () => new HttpClient(), new(NullLogger.Instance, time), time);
     }
 
-    public override Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
+    public override Task<CommandResult> ProposeAsync(
+        Command command, TimeSpan timeout, CancellationToken cancellationToken) =>
         throw new InvalidOperationException("Health and metrics never write.");
 
     public Task<CommandResult> ReadAsync(
-        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel) =>
+        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
 
     public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel) => throw new NotSupportedException();
@@ -98,7 +99,8 @@ internal sealed class FakeKvorum : NodeDouble, INode
 
     public long LeaseSecondsLeft(long id) => throw new NotSupportedException();
 
-    public Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel) =>
+    public Task<LeaseStatus?> FindLeaseAsync(
+        long id, bool withKeys, TimeSpan timeout, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
 
     public Task<IReadOnlyList<long>> LeasesAsync(TimeSpan timeout, CancellationToken cancel) =>
@@ -115,7 +117,7 @@ internal sealed class FakeKvorum : NodeDouble, INode
         throw new NotSupportedException();
 
     public Task<RangeResult> ReadAsync(
-        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
+        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken)
     {
         Auth = UnappliedAuth ?? Auth;
         return consistency is Consistency.Linearizable && ReadFailure is { } failure

@@ -122,7 +122,7 @@ public sealed class RevisionJumpTests
         RestoreMember(3);
         var late = await cluster.StartAsync(cluster.Options(3));
         await late.Node.PutTextAsync("later", "1", Cancel);
-        await Task.WhenAll(early.Select(server => server.Node.GetTextAsync("later", cancel: Cancel)));
+        await Task.WhenAll(early.Select(server => server.Node.GetTextAsync("later", Cancel)));
         await late.StopAsync();
 
         var refusal = Assert.Throws<IOException>(() => RestoreMember(3));
@@ -131,7 +131,7 @@ public sealed class RevisionJumpTests
         await Task.WhenAll(early.Select(server => server.StopAsync()));
         Array.ForEach([1, 2, 3], RestoreMember);
         await cluster.StartAllAsync();
-        Assert.Null(await cluster.Servers[^1].Node.GetTextAsync("later", cancel: Cancel));
+        Assert.Null(await cluster.Servers[^1].Node.GetTextAsync("later", Cancel));
 
         void RestoreMember(int number)
         {
@@ -180,8 +180,8 @@ public sealed class RevisionJumpTests
 
         var forced = await cluster.StartAsync(options);
 
-        Assert.Equal("kept", await forced.Node.GetTextAsync("key", cancel: Cancel));
-        Assert.Null(await forced.Node.GetTextAsync("deleted", cancel: Cancel));
+        Assert.Equal("kept", await forced.Node.GetTextAsync("key", Cancel));
+        Assert.Null(await forced.Node.GetTextAsync("deleted", Cancel));
         var first = await forced.Node.PutTextAsync("key", "new", Cancel);
         Assert.True(first > lost + RevisionJump.Margin);
         using var watcher = forced.Node.Watch(new("key"u8.ToArray(), default, lost + 1), _ => { });

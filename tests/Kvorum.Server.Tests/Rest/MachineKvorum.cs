@@ -120,7 +120,8 @@ internal sealed class MachineKvorum : NodeDouble, INode, IDisposable
 
     public TimeSpan LastTimeout { get; private set; }
 
-    public override Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel)
+    public override Task<CommandResult> ProposeAsync(
+        Command command, TimeSpan timeout, CancellationToken cancellationToken)
     {
         lock (_lock)
         {
@@ -146,7 +147,7 @@ internal sealed class MachineKvorum : NodeDouble, INode, IDisposable
     }
 
     public Task<CommandResult> ReadAsync(
-        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
+        Txn txn, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken)
     {
         lock (_lock)
         {
@@ -185,7 +186,8 @@ internal sealed class MachineKvorum : NodeDouble, INode, IDisposable
     /// <summary>As if it was renewed at this moment.</summary>
     public long LeaseSecondsLeft(long id) => _machine.FindLease(id, withKeys: false)?.TtlSeconds ?? 0;
 
-    public Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel)
+    public Task<LeaseStatus?> FindLeaseAsync(
+        long id, bool withKeys, TimeSpan timeout, CancellationToken cancellationToken)
     {
         lock (_lock)
         {
@@ -281,7 +283,7 @@ internal sealed class MachineKvorum : NodeDouble, INode, IDisposable
     }
 
     public Task<RangeResult> ReadAsync(
-        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
+        RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken)
     {
         LastTimeout = timeout;
         BeforeRead?.Invoke(query);

@@ -50,7 +50,7 @@ public sealed class ForcedClusterTests
             wasKilled = await KillAtAsync(call, step, flags);
             await using var server = await StartAsync(flags);
             await Wait.UntilAsync("a leader", Wait.Usual, () => server.Node.Status.Leader is not null);
-            Assert.Equal("value", await server.Node.GetTextAsync("key11", cancel: Cancel));
+            Assert.Equal("value", await server.Node.GetTextAsync("key11", Cancel));
             await Wait.UntilAsync("all keys", Wait.Usual, () => server.Node.Status.KeyCount == 12);
             Assert.Single(server.Node.Status.Members);
         }

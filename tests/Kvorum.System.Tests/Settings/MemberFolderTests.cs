@@ -175,7 +175,7 @@ public sealed class MemberFolderTests : IDisposable
     {
         await using var server = await KvorumServer.StartAsync(
             Options(isEtcd, flags), NullLoggerFactory.Instance, Cancel);
-        var former = await server.Node.GetTextAsync("colour", cancel: Cancel);
+        var former = await server.Node.GetTextAsync("colour", Cancel);
         await server.Node.PutTextAsync("colour", colour, Cancel);
         return former;
     }
