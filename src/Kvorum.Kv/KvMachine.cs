@@ -3,7 +3,7 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>Receives a row that was written. The row's spans are valid only during the call.</summary>
-public delegate void RowWritten(in Row row);
+internal delegate void RowWritten(in Row row);
 
 /// <summary>
 /// The replicated state machine: the key-value store, with its leases, client sessions, users, quotas and alarms. It
@@ -17,7 +17,7 @@ public delegate void RowWritten(in Row row);
 /// no clock, so the same log produces the same state on every replica. One thread applies entries; any thread may read
 /// views of the engine.
 /// </remarks>
-public sealed class KvMachine
+internal sealed class KvMachine
 {
     /// <summary>The lower bound of <see cref="ResultBytesMax"/>: 4 MiB.</summary>
     public const long ResultBytesMin = 4 << 20;

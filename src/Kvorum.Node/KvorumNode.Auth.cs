@@ -8,7 +8,7 @@ namespace Kvorum.Node;
 /// until the cluster version supports that command, because members that run an older build could not decode it from
 /// the log.
 /// </summary>
-public sealed partial class KvorumNode
+internal sealed partial class KvorumNode
 {
     private readonly AuthProgress _auth;
 

@@ -6,7 +6,7 @@ namespace Kvorum.Node;
 /// Relays lease renewals from a lagging or impaired follower to the leader, which applies them and sends back the
 /// result.
 /// </summary>
-public sealed partial class KvorumNode
+internal sealed partial class KvorumNode
 {
     private readonly ImpairmentDetector _detector;
     private readonly RenewalRelay _relay;

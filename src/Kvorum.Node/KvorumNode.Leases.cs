@@ -6,7 +6,7 @@ namespace Kvorum.Node;
 /// Queries of the applied state other than range reads: read-only transactions, leases, captures of the state for
 /// backups, and watches.
 /// </summary>
-public sealed partial class KvorumNode
+internal sealed partial class KvorumNode
 {
     public long Revision => _recovery.Machine.Engine.Revision;
 
@@ -48,8 +48,9 @@ public sealed partial class KvorumNode
     public async Task<LeaseStatus?> FindLeaseAsync(
         long id, bool withKeys, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        await _queries.CatchUpAsync(timeout, cancel).ConfigureAwait(false);
-        var lease = await AskApplierAsync(machine => machine.FindLease(id, withKeys), cancel).ConfigureAwait(false);
+        await _queries.CatchUpAsync(timeout, cancellationToken).ConfigureAwait(false);
+        var lease = await AskApplierAsync(machine => machine.FindLease(id, withKeys), cancellationToken)
+            .ConfigureAwait(false);
         return lease is null ? null : new LeaseStatus(id, lease.TtlSeconds, _leases.SecondsLeft(id), lease.Keys);
     }
 
@@ -66,7 +67,7 @@ public sealed partial class KvorumNode
         return await AskApplierAsync(machine => machine.LeaseIdsOf(user, limit), cancel).ConfigureAwait(false);
     }
 
-    Task<string?[]> INode.LeaseOwnersAsync(long[] ids, CancellationToken cancel) =>
+    public Task<string?[]> LeaseOwnersAsync(long[] ids, CancellationToken cancel) =>
         AskApplierAsync(machine => Array.ConvertAll(ids, id => machine.FindLease(id, withKeys: false)?.Owner), cancel);
 
     public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel)

@@ -4,7 +4,7 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 // Read access to the applied log, for consumers such as continuous backup.
-public sealed partial class KvorumNode
+internal sealed partial class KvorumNode
 {
     /// <summary>Samples that record at what time this node applied which log index.</summary>
     public LogMarks Marks { get; } = new();

@@ -3,7 +3,7 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>Validates a command, and passes it to <see cref="Admission"/>.</summary>
-public sealed partial class KvorumNode
+internal sealed partial class KvorumNode
 {
     private readonly ProposalSubmitter _submitter;
     private readonly TrimRequest _trim = new();
@@ -12,20 +12,16 @@ public sealed partial class KvorumNode
 
     internal MemoryArbiter MemoryArbiter { get; }
 
-    void INode.ReportWaitsTo(Action<LoadResource, string> onWait) => Admission.OnWait = onWait;
+    public void ReportWaitsTo(Action<LoadResource, string> onWait) => Admission.OnWait = onWait;
 
-    void INode.ClaimMemory(long bytes) => MemoryArbiter.ClaimedBytes = bytes;
+    public void ClaimMemory(long bytes) => MemoryArbiter.ClaimedBytes = bytes;
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancellationToken) =>
         ProposeAsync(command, cost: null, timeline: null, timeout, cancellationToken);
 
-    WriteCost INode.Estimate(Command command, IEngineView view) => Admission.Gate.Measure(command, view);
+    public WriteCost Estimate(Command command, IEngineView view) => Admission.Gate.Measure(command, view);
 
-    Task<CommandResult> INode.ProposeAsync(
-        Command command, WriteCost? cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
-        ProposeAsync(command, cost, timeline, timeout, cancel);
-
-    private Task<CommandResult> ProposeAsync(
+    public Task<CommandResult> ProposeAsync(
         Command command, WriteCost? cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         var isLarge = Validate(command);

@@ -3,7 +3,7 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 // Prevents a restarted node from serving a state that is older than one it served before.
-public sealed partial class KvorumNode
+internal sealed partial class KvorumNode
 {
     /// <summary>
     /// How long <c>CaptureAsync</c>, which takes no timeout, waits for the log replay after a restart.

@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 /// The part of the node that finalizes an upgrade. It calls the <see cref="VersionFence"/> on behalf of the public API,
 /// the peer handshake and the replica. That class refuses peers whose build is too old.
 /// </summary>
-public sealed partial class KvorumNode
+internal sealed partial class KvorumNode
 {
     private readonly VersionFence _fence;
 

@@ -7,7 +7,7 @@ namespace Kvorum.Node;
 
 // This file constructs a node's components in the order in which they start: recovery, the queues and workers, log
 // repair if it is needed, and finally the Raft replica.
-public sealed partial class KvorumNode
+internal sealed partial class KvorumNode
 {
     /// <summary>
     /// Opens the data directory, recovers the state and starts the node. This call blocks on disk I/O. When it returns,

@@ -13,7 +13,7 @@ namespace Kvorum.Node;
 /// repair, <see cref="PeerLogRepair"/> runs instead of the replica. Callers of this class are resumed in batches, so
 /// their continuations must not block. The <see cref="IKvorum"/> of an embedded node has no such rule.
 /// </remarks>
-public sealed partial class KvorumNode : INode, IAsyncDisposable
+internal sealed partial class KvorumNode : INode, IAsyncDisposable
 {
     private const string StopRequested = "it was asked to stop";
     private const string NodeFailed = "the node failed";
@@ -84,10 +84,7 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
 
     internal SyncLatencyTracker Syncs => _syncs;
 
-    /// <summary>Null during a log repair.</summary>
-    internal StateFiles? Files => _parts.Running?.Files;
-
-    StateFiles? INode.Files => Files;
+    public StateFiles? Files => _parts.Running?.Files;
 
     public Task<RangeResult> ReadAsync(
         RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancellationToken)
@@ -175,7 +172,7 @@ public sealed partial class KvorumNode : INode, IAsyncDisposable
 
     public Task WaitForAsync(Func<NodeStatus, bool> condition) => _status.WaitForAsync(condition);
 
-    void INode.DeclineLeadership(bool declines) => _fitness.DeclinesLeadership = declines;
+    public void DeclineLeadership(bool declines) => _fitness.DeclinesLeadership = declines;
 
     internal PeerHello HelloTo(ulong peer) => _ledger.HelloTo(peer) with { Versions = Versions };
 

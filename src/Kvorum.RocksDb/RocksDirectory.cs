@@ -4,7 +4,7 @@ using Kvorum.Storage;
 namespace Kvorum.RocksDb;
 
 /// <summary>The directory of a node's RocksDB engine.</summary>
-public static class RocksDirectory
+internal static class RocksDirectory
 {
     /// <summary>
     /// Opens the engine as <see cref="RocksEngine.Open"/> does, with the same exceptions. The returned engine can also

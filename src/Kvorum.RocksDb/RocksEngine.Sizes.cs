@@ -6,7 +6,7 @@ namespace Kvorum.RocksDb;
 /// <summary>
 /// Tracks the size of live data and history (from cluster version 5 on), and decides when to reclaim disk space.
 /// </summary>
-public sealed partial class RocksEngine
+internal sealed partial class RocksEngine
 {
     /// <summary>The maximum number of rows that one call reads to find their sizes.</summary>
     private const int CountedRowsMax = 4_096;

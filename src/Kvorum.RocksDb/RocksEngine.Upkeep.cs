@@ -3,7 +3,7 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>The engine's metadata records, background maintenance, and loading of snapshots.</summary>
-public sealed partial class RocksEngine
+internal sealed partial class RocksEngine
 {
     /// <summary>The maximum number of compacted rows that one step of background maintenance deletes.</summary>
     private const int DroppedRowsMax = 1_024;

@@ -13,7 +13,7 @@ namespace Kvorum.RocksDb;
 /// from the Raft log. A failed write or flush throws <see cref="IOException"/> and must stop the node. DESIGN.md has
 /// the rationale.
 /// </remarks>
-public sealed partial class RocksEngine : IDeltaEngine
+internal sealed partial class RocksEngine : IDeltaEngine
 {
     /// <summary>The minimum interval between measurements of the engine's size, in milliseconds.</summary>
     private const long MeasureInterval = 100;

@@ -10,7 +10,7 @@ namespace Kvorum.Server;
 
 // This file assembles a server, standalone or embedded. The parts start in this order: options, TLS, the data
 // directory, the node, the request gate, the listeners, the background jobs.
-public sealed partial class KvorumServer
+internal sealed partial class KvorumServer
 {
     /// <summary>Starts a node, and completes when it listens on its ports.</summary>
     /// <remarks>

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>A node with its peer listener and, if configured, its client listeners.</summary>
-public sealed partial class KvorumServer : IAsyncDisposable
+internal sealed partial class KvorumServer : IAsyncDisposable
 {
     private readonly NodeHost _host;
     private readonly ServerContext _context;

@@ -5,7 +5,7 @@ using System.Net.Sockets;
 namespace Kvorum.Server;
 
 /// <summary>Checks whether a port is free, and identifies its owner if not.</summary>
-public static class PortOwner
+internal static class PortOwner
 {
     /// <summary>
     /// The maximum number of sockets and file descriptors to examine when looking for the process that owns a port. If

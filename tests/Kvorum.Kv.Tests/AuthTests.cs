@@ -194,7 +194,7 @@ public sealed class AuthTests : IDisposable
     [InlineData(DeleteUser, 1)]
     [InlineData(Disable, 0)]
     [InlineData(RevokeRole, 2)]
-    public void Tokens_end_with_the_credentials(AuthAction action, int left)
+    internal void Tokens_end_with_the_credentials(AuthAction action, int left)
     {
         Issue("alice", 1, expiresAt: 9);
         Issue("bob", 2, expiresAt: 9);
@@ -245,7 +245,7 @@ public sealed class AuthTests : IDisposable
     [InlineData(GrantPermission, 0, 1, 0, AuthLimits.PermissionsPerRoleMax, 1)]
     [InlineData(GrantPermission, 0, 1, 0, 15, KvLimits.KeyBytesMax)]
     [InlineData(GrantPermission, 0, 51, 0, 1, KvLimits.KeyBytesMax)]
-    public void A_full_state_is_restored_and_refuses_to_grow(
+    internal void A_full_state_is_restored_and_refuses_to_grow(
         AuthAction action, int users, int roles, int rolesPerUser, int permissions, int keyBytes)
     {
         static IEnumerable<string> Names(int count) => Enumerable.Range(0, count).Select(i => $"n{i}");

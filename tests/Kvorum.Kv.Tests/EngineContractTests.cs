@@ -6,5 +6,5 @@ namespace Kvorum.Kv.Tests;
 public abstract partial class EngineContractTests
 {
     /// <summary>A new engine with nothing in it.</summary>
-    protected abstract IEngine Open();
+    private protected abstract IEngine Open();
 }

@@ -97,13 +97,13 @@ public abstract class EngineCostTests
     }
 
     /// <summary>A new engine with nothing in it.</summary>
-    protected abstract IEngine Open();
+    private protected abstract IEngine Open();
 
     /// <summary>Closes the engine that was opened last, and opens it again. One in memory is empty then.</summary>
-    protected abstract IEngine Reopen(IEngine engine);
+    private protected abstract IEngine Reopen(IEngine engine);
 
     /// <summary>The rows and deletion markers that this thread has examined so far.</summary>
-    protected abstract long Steps(IEngine engine);
+    private protected abstract long Steps(IEngine engine);
 
     private sealed class UsedStore : IDisposable
     {

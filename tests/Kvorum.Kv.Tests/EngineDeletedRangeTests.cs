@@ -4,15 +4,17 @@ using Kvorum.Raft;
 namespace Kvorum.Kv.Tests;
 
 /// <summary>Scans skip runs of deleted keys, and never a key that exists. An engine's tests derive from this.</summary>
-public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
+public abstract class EngineDeletedRangeTests : IDisposable
 {
     private readonly SortedSet<int> _live = [];
     private int _writes;
 
+    private protected EngineDeletedRangeTests(IEngine engine) => Engine = engine;
+
     public static TheoryData<int, int> Seeds =>
         new MatrixTheoryData<int, int>(Enumerable.Range(1, TestSupport.Campaign.Size(sample: 2, full: 4)), [0, 40]);
 
-    protected IEngine Engine => engine;
+    private protected IEngine Engine { get; }
 
     protected virtual int ModelSteps => 300;
 
@@ -20,7 +22,7 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
 
     public virtual void Dispose()
     {
-        engine.Dispose();
+        Engine.Dispose();
         GC.SuppressFinalize(this);
     }
 
@@ -31,7 +33,7 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
         const int Keys = 2_000;
         var random = new Random(seed);
         var history = new Dictionary<long, int[]> { [1] = [] };
-        var old = engine.OpenView();
+        var old = Engine.OpenView();
         KeyBytes = keyBytes;
         for (var step = 0; step < ModelSteps; step++)
         {
@@ -41,22 +43,22 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
                 _ = random.Next(2) == 0 ? ScanNewest(first, first + count) : null; // As a range delete begins.
                 Set(first, count, exists: random.Next(count == 1 ? 1 : 4) == 0);
                 var probed = first + random.Next(count + 1);
-                Assert.Equal(_live.Contains(probed), engine.TryGetNewest(KeyOf(probed), out _));
+                Assert.Equal(_live.Contains(probed), Engine.TryGetNewest(KeyOf(probed), out _));
                 var (from, to) = (random.Next(Keys), Keys + random.Next(-500, 800));
                 Assert.Equal(_live.Where(key => key >= from && key < to), ScanNewest(from, to));
             }
 
             Check(old);
-            engine.Compact(step % (ModelSteps / 3) == 9 ? engine.Revision - random.Next(9) : 0);
+            Engine.Compact(step % (ModelSteps / 3) == 9 ? Engine.Revision - random.Next(9) : 0);
             Publish();
-            history[engine.Revision] = [.. _live];
-            engine.DoMaintenance();
-            using var view = engine.OpenView();
+            history[Engine.Revision] = [.. _live];
+            Engine.DoMaintenance();
+            using var view = Engine.OpenView();
             Check(view);
             if (random.Next(10) == 0)
             {
                 old.Dispose();
-                old = engine.OpenView();
+                old = Engine.OpenView();
             }
         }
 
@@ -82,13 +84,13 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
         Set(300, 1, exists: true);
         Assert.Equal(900, ScanNewest(100, 1_000).Count);
         Set(100, 400, exists: false);
-        Assert.True(engine.TryGetNewest(KeyOf(500), out _)); // It is read and stays.
+        Assert.True(Engine.TryGetNewest(KeyOf(500), out _)); // It is read and stays.
         Set(501, 400, exists: false);
         Set(200, 2, exists: true);
         Set(201, 1, exists: false);
 
         Assert.Equal(_live, ScanNewest(0, 1_000));
-        Assert.Equal(_live, Enumerable.Range(0, 1_000).Where(key => engine.TryGetNewest(KeyOf(key), out _)));
+        Assert.Equal(_live, Enumerable.Range(0, 1_000).Where(key => Engine.TryGetNewest(KeyOf(key), out _)));
         Publish();
         Assert.Equal(_live, ScanNewest(0, 1_000));
     }
@@ -106,7 +108,7 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
         Publish();
         Assert.Empty(ScanNewest(0, 300)); // From its first run on, the engine logs creations.
         Publish();
-        using var old = engine.OpenView();
+        using var old = Engine.OpenView();
         Set(450, 1, exists: true);
         Set(1_000, laterCreations, exists: true);
         Publish();
@@ -114,9 +116,9 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
         Assert.Equal([300], Scan(old, old.Revision));
         Assert.Equal([300], Scan(old, old.Revision - 1));
 
-        var revision = engine.Revision;
+        var revision = Engine.Revision;
         Publish();
-        using var view = engine.OpenView();
+        using var view = Engine.OpenView();
         Assert.Equal([300, 450], Scan(view, view.Revision));
         Assert.Equal([300, 450], Scan(view, revision));
         Assert.Equal([300, 450], ScanNewest(0, 1_000));
@@ -140,7 +142,7 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
             () => Enumerable.Range(0, 10_000).ToList().ForEach(_ => Move()), TestContext.Current.CancellationToken);
         do
         {
-            using var view = engine.OpenView();
+            using var view = Engine.OpenView();
             var rows = new Collector([]);
             view.Scan(KeyRange.From([]), view.Revision, ref rows);
             Assert.Equal([KeyAt(view.Revision)], rows.Keys);
@@ -153,8 +155,8 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
 
         void Move()
         {
-            Set(KeyAt(engine.Revision), 1, exists: false);
-            Set(KeyAt(engine.Revision + 1), 1, exists: true);
+            Set(KeyAt(Engine.Revision), 1, exists: false);
+            Set(KeyAt(Engine.Revision + 1), 1, exists: true);
             Assert.Single(ScanNewest(0, 1_000));
             Publish();
         }
@@ -166,29 +168,29 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
     {
         foreach (var key in Enumerable.Range(first, count))
         {
-            var revision = new Revision(engine.Revision + 1, _writes++);
+            var revision = new Revision(Engine.Revision + 1, _writes++);
             if (exists)
             {
                 _live.Add(key);
-                engine.Put(KeyOf(key), [], new RowHeader(revision, revision.Main, 1, 0, IsTombstone: false));
+                Engine.Put(KeyOf(key), [], new RowHeader(revision, revision.Main, 1, 0, IsTombstone: false));
             }
             else if (_live.Remove(key))
             {
-                engine.Delete(KeyOf(key), revision);
+                Engine.Delete(KeyOf(key), revision);
             }
         }
     }
 
-    protected void Publish() => engine.Publish(new LogIndex((ulong)engine.Revision), engine.Revision + 1);
+    protected void Publish() => Engine.Publish(new LogIndex((ulong)Engine.Revision), Engine.Revision + 1);
 
     protected List<int> ScanNewest(int from, int to)
     {
         var rows = new Collector([]);
-        engine.ScanNewest(KeyRange.Between(KeyOf(from), KeyOf(to)), ref rows);
+        Engine.ScanNewest(KeyRange.Between(KeyOf(from), KeyOf(to)), ref rows);
         return rows.Keys;
     }
 
-    protected readonly record struct Collector(List<int> Keys) : IRowVisitor
+    private protected readonly record struct Collector(List<int> Keys) : IRowVisitor
     {
         public bool Visit(in Row row)
         {

@@ -43,7 +43,7 @@ public abstract class EngineHistoryLimitTests
         Assert.InRange(Search(engine, engine.HistoryBytes / 10 * 9), 0, deleted - 1);
     }
 
-    protected abstract IEngine Open();
+    private protected abstract IEngine Open();
 
     private static long Search(IEngine engine, long keptBytes, long revisionMax = long.MaxValue) => Enumerable
         .Range(0, 100).Select(_ => engine.FindCompactionKeeping(keptBytes, revisionMax)).OfType<long>().First();

@@ -2,13 +2,13 @@ namespace Kvorum.Kv.Tests;
 
 public sealed class MemoryCostTests : EngineCostTests
 {
-    protected override IEngine Open() => MemoryEngine.Create();
+    private protected override IEngine Open() => MemoryEngine.Create();
 
-    protected override IEngine Reopen(IEngine engine)
+    private protected override IEngine Reopen(IEngine engine)
     {
         engine.Dispose();
         return Open();
     }
 
-    protected override long Steps(IEngine engine) => ((MemoryEngine)engine).Steps;
+    private protected override long Steps(IEngine engine) => ((MemoryEngine)engine).Steps;
 }

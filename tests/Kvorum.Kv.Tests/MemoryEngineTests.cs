@@ -190,7 +190,7 @@ public sealed class MemoryEngineTests : EngineContractTests
         Assert.Throws<InvariantException>(() => engine.Delete("a"u8, new Revision(2, 0)));
     }
 
-    protected override IEngine Open() => MemoryEngine.Create();
+    private protected override IEngine Open() => MemoryEngine.Create();
 
     private static byte[] Key(int number) => EngineScript.Bytes($"key-{number:D12}");
 

@@ -2,5 +2,5 @@ namespace Kvorum.Kv.Tests;
 
 public sealed class MemoryHistoryLimitTests : EngineHistoryLimitTests
 {
-    protected override IEngine Open() => MemoryEngine.Create();
+    private protected override IEngine Open() => MemoryEngine.Create();
 }

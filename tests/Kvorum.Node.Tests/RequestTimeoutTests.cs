@@ -19,15 +19,16 @@ public sealed class RequestTimeoutTests : IAsyncDisposable
     private TimeSpan TickInterval => _cluster.OptionsOf(1).TickInterval;
 
     /// <summary>With the long timeout, a new term can fail the request first.</summary>
-    public static MatrixTheoryData<NodeRole, string, int> Requests =>
-        new([NodeRole.Leader, NodeRole.Follower], ["write", "read"], [ShortTimeoutTicks, 400]);
+    public static MatrixTheoryData<bool, string, int> Requests =>
+        new([true, false], ["write", "read"], [ShortTimeoutTicks, 400]);
 
     [Theory]
     [MemberData(nameof(Requests))]
     public async Task A_node_that_has_just_lost_the_majority_fails_a_request_by_its_timeout(
-        NodeRole role, string kind, int timeoutTicks)
+        bool isLeader, string kind, int timeoutTicks)
     {
         Assert.True(TickUntil(2_000, () => _nodes.All(node => node.Status is { Leader: not null, HasQuorum: true })));
+        var role = isLeader ? NodeRole.Leader : NodeRole.Follower;
         var isolated = _nodes.First(node => node.Status.Role == role);
         _cluster.Network.Silence(isolated.Status.Node);
 

@@ -30,15 +30,15 @@ public sealed class RocksCostTests : EngineCostTests, IDisposable
         Assert.Equal(before, PerfCounters.Sum("get_read_bytes"));
     }
 
-    protected override IEngine Open() => RocksEngine.Open(_directory.Path, TestDirectory.Options);
+    private protected override IEngine Open() => RocksEngine.Open(_directory.Path, TestDirectory.Options);
 
-    protected override IEngine Reopen(IEngine engine)
+    private protected override IEngine Reopen(IEngine engine)
     {
         engine.Dispose();
         return Open();
     }
 
-    protected override long Steps(IEngine engine) =>
+    private protected override long Steps(IEngine engine) =>
         PerfCounters.Sum("internal_key_skipped_count", "internal_delete_skipped_count", "get_from_memtable_count")
         + (PerfCounters.Sum("get_read_bytes", "iter_read_bytes") / BytesPerStep);
 }

@@ -30,5 +30,5 @@ public sealed class RocksEngineTests : EngineContractTests, IDisposable
         Assert.InRange(view.HistorySteps, 10, 250);
     }
 
-    protected override IEngine Open() => _directory.OpenNew();
+    private protected override IEngine Open() => _directory.OpenNew();
 }

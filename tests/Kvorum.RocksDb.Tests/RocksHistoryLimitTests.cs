@@ -9,5 +9,5 @@ public sealed class RocksHistoryLimitTests : EngineHistoryLimitTests, IDisposabl
 
     public void Dispose() => _directory.Dispose();
 
-    protected override IEngine Open() => _directory.OpenNew();
+    private protected override IEngine Open() => _directory.OpenNew();
 }

@@ -3,7 +3,7 @@ namespace Kvorum.Kv;
 /// <summary>
 /// Limits of users, roles and tokens. They affect the results of commands, so changing one needs a new cluster version.
 /// </summary>
-public static class AuthLimits
+internal static class AuthLimits
 {
     public const int UsersMax = 10_000;
 

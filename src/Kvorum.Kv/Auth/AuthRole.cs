@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>A named list of permissions. Immutable.</summary>
-public sealed class AuthRole(string name, IReadOnlyList<KeyPermission> permissions)
+internal sealed class AuthRole(string name, IReadOnlyList<KeyPermission> permissions)
 {
     /// <summary>The role that permits everything, and the user who must hold it while authentication is on.</summary>
     public const string Root = "root";

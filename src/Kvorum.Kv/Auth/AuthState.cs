@@ -2,10 +2,10 @@ namespace Kvorum.Kv;
 
 /// <summary>The user and expiry of a login token. Of the token itself, only a digest is replicated.</summary>
 /// <param name="ExpiresAt">Unix time in milliseconds.</param>
-public readonly record struct AuthToken(string User, long ExpiresAt);
+internal readonly record struct AuthToken(string User, long ExpiresAt);
 
 /// <summary>Users, roles and tokens at one log index. Immutable, so any thread may use it.</summary>
-public sealed class AuthState
+internal sealed class AuthState
 {
     private NameTable<AuthUser> _users = new([], []);
     private NameTable<AuthRole> _roles = new([], []);

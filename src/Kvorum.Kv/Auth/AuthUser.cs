@@ -3,7 +3,7 @@ namespace Kvorum.Kv;
 /// <summary>
 /// A user with the permissions of its roles. Immutable: a change to the user or one of its roles makes a new instance.
 /// </summary>
-public sealed class AuthUser
+internal sealed class AuthUser
 {
     private readonly AuthRole[] _resolved;
 

@@ -2,7 +2,7 @@ namespace Kvorum.Kv;
 
 /// <summary>The access that a permission grants. The numeric values are persisted.</summary>
 [Flags]
-public enum KeyAccess : byte
+internal enum KeyAccess : byte
 {
     None = 0,
     Read = 1,
@@ -15,7 +15,7 @@ public enum KeyAccess : byte
 /// The same as etcd's range_end: empty for a single key, a zero byte for no upper bound, and otherwise the exclusive
 /// end of the range.
 /// </param>
-public sealed record KeyPermission(KeyAccess Access, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> End)
+internal sealed record KeyPermission(KeyAccess Access, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> End)
 {
     internal const int EncodedBytesMin = 1 + 2 + 2;
 

@@ -13,7 +13,7 @@ public sealed record Append(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Item)
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.None;
 
-    public override CommandKind Kind => CommandKind.Append;
+    internal override CommandKind Kind => CommandKind.Append;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

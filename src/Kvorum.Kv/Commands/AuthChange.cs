@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>The operation of an <see cref="AuthChange"/>. The numeric values are stored in the log.</summary>
-public enum AuthAction : byte
+internal enum AuthAction : byte
 {
     Enable = 0,
     Disable = 1,
@@ -20,7 +20,7 @@ public enum AuthAction : byte
 /// Changes a user or role, or turns authentication on or off. It makes the same checks as etcd's Auth service, in the
 /// same order. It needs <see cref="ClusterVersion.Authentication"/>, and the root role while authentication is on.
 /// </summary>
-public sealed record AuthChange(AuthAction Action) : Command
+internal sealed record AuthChange(AuthAction Action) : Command
 {
     public string User { get; init; } = "";
 
@@ -35,7 +35,7 @@ public sealed record AuthChange(AuthAction Action) : Command
     /// <summary>The permission to grant or revoke. Revoking matches only the key range, not the access type.</summary>
     public KeyPermission? Permission { get; init; }
 
-    public override CommandKind Kind => CommandKind.AuthChange;
+    internal override CommandKind Kind => CommandKind.AuthChange;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

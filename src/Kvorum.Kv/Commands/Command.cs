@@ -14,15 +14,15 @@ public abstract record Command
     {
     }
 
-    public abstract CommandKind Kind { get; }
+    internal abstract CommandKind Kind { get; }
 
     /// <summary>
     /// The client session and sequence number that make a retry take effect only once; null for no deduplication.
     /// </summary>
-    public SessionStamp? Session { get; init; }
+    internal SessionStamp? Session { get; init; }
 
     /// <summary>The sender, whose permissions are checked at apply time. Required while authentication is on.</summary>
-    public AuthIdentity? Identity { get; init; }
+    internal AuthIdentity? Identity { get; init; }
 
     /// <summary>
     /// The encoding flags that describe the command's own fields. They exclude the flags that indicate a client session
@@ -44,4 +44,4 @@ public abstract record Command
 /// <param name="Sequence">
 /// Increases with each command, and is never 0. The command with number 1 implicitly opens the session.
 /// </param>
-public readonly record struct SessionStamp(UInt128 Client, ulong Sequence);
+internal readonly record struct SessionStamp(UInt128 Client, ulong Sequence);

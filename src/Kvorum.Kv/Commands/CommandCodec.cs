@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>Encodes and decodes commands. The layout is in docs/internals/formats.md.</summary>
-public static class CommandCodec
+internal static class CommandCodec
 {
     internal const byte Version = 1;
 

@@ -4,7 +4,7 @@ namespace Kvorum.Kv;
 /// Estimates the memory that a command would need, from a view of the store and without building the response. It is
 /// not exact, because other commands may be applied first.
 /// </summary>
-public struct CommandCost
+internal struct CommandCost
 {
     private const int TombstoneOverheadBytes = 64;
 

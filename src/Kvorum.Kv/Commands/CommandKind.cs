@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>The type of a command. The values are stored in the log, so they are never changed or reused.</summary>
-public enum CommandKind : byte
+internal enum CommandKind : byte
 {
     Put = 1,
     Append = 2,

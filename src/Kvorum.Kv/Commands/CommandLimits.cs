@@ -9,7 +9,7 @@ namespace Kvorum.Kv;
 /// <param name="TxnOperations">
 /// The maximum number of operations per branch; see <see cref="Txn.OperationsMax"/>.
 /// </param>
-public sealed record CommandLimits(int ValueBytes, int TxnOperations)
+internal sealed record CommandLimits(int ValueBytes, int TxnOperations)
 {
     /// <summary>An operation takes at most this many more bytes in the log than in a request.</summary>
     private const int OperationBytes = 64;

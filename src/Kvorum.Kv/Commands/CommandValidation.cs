@@ -3,7 +3,7 @@ using System.Text.Unicode;
 namespace Kvorum.Kv;
 
 /// <summary>Validates commands before they are proposed, so that an invalid command never reaches the log.</summary>
-public static class CommandValidation
+internal static class CommandValidation
 {
     /// <summary>Checks a command against <see cref="KvLimits"/> and the rules of its kind.</summary>
     /// <returns>Null if the command is valid; otherwise a message with the expected and the actual value.</returns>

@@ -12,9 +12,9 @@ public sealed record Compact(long Revision) : Command
     /// <summary>
     /// Whether a member, rather than a client, proposed the compaction to free space. Needs cluster version 5.
     /// </summary>
-    public bool IsTrim { get; init; }
+    internal bool IsTrim { get; init; }
 
-    public override CommandKind Kind => CommandKind.Compact;
+    internal override CommandKind Kind => CommandKind.Compact;
 
     internal override CommandFlags BodyFlags => IsTrim ? CommandFlags.Trim : CommandFlags.None;
 

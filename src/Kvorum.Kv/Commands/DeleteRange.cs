@@ -16,7 +16,7 @@ public sealed record DeleteRange(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> 
     /// </summary>
     public bool ReturnPrevious { get; init; }
 
-    public override CommandKind Kind => CommandKind.DeleteRange;
+    internal override CommandKind Kind => CommandKind.DeleteRange;
 
     internal override CommandFlags BodyFlags => ReturnPrevious ? CommandFlags.ReturnPrevious : CommandFlags.None;
 

@@ -3,7 +3,7 @@ namespace Kvorum.Kv;
 /// <summary>
 /// Drops the client sessions last used before a log index. The leader proposes it, based on its own clock.
 /// </summary>
-public sealed record ExpireSessions(ulong LastUsedBefore) : Command
+internal sealed record ExpireSessions(ulong LastUsedBefore) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.Fair;
 
@@ -13,7 +13,7 @@ public sealed record ExpireSessions(ulong LastUsedBefore) : Command
     /// </summary>
     public bool IsFair { get; init; }
 
-    public override CommandKind Kind => CommandKind.ExpireSessions;
+    internal override CommandKind Kind => CommandKind.ExpireSessions;
 
     internal override CommandFlags BodyFlags => IsFair ? CommandFlags.Fair : CommandFlags.None;
 

@@ -2,7 +2,7 @@ namespace Kvorum.Kv;
 
 /// <summary>The remaining TTL of a lease.</summary>
 /// <param name="RenewedAt">The log index of the grant or renewal from which the time was measured.</param>
-public readonly record struct LeaseLeft(long Id, ulong RenewedAt, long Seconds);
+internal readonly record struct LeaseLeft(long Id, ulong RenewedAt, long Seconds);
 
 /// <summary>
 /// Records the remaining TTLs of leases, as measured by the proposing leader (etcd: LeaseCheckpointRequest). Without
@@ -11,7 +11,7 @@ public readonly record struct LeaseLeft(long Id, ulong RenewedAt, long Seconds);
 /// </summary>
 /// <param name="Leases">At most <see cref="LeasesMax"/>.</param>
 /// <param name="Term">The term in which it was proposed.</param>
-public sealed record LeaseCheckpoint(IReadOnlyList<LeaseLeft> Leases, ulong Term) : Command
+internal sealed record LeaseCheckpoint(IReadOnlyList<LeaseLeft> Leases, ulong Term) : Command
 {
     /// <summary>The most leases in one command.</summary>
     public const int LeasesMax = 1_000;
@@ -20,7 +20,7 @@ public sealed record LeaseCheckpoint(IReadOnlyList<LeaseLeft> Leases, ulong Term
 
     private const int LeaseBytes = 8 + 8 + 8;
 
-    public override CommandKind Kind => CommandKind.LeaseCheckpoint;
+    internal override CommandKind Kind => CommandKind.LeaseCheckpoint;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

@@ -9,11 +9,11 @@ namespace Kvorum.Kv;
 /// The log index of the grant or renewal from which the leader measured the lease's TTL.
 /// </param>
 /// <param name="Term">The term in which the leader proposed this command.</param>
-public sealed record LeaseExpire(long Id, ulong RenewedAt, ulong Term) : Command
+internal sealed record LeaseExpire(long Id, ulong RenewedAt, ulong Term) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.None;
 
-    public override CommandKind Kind => CommandKind.LeaseExpire;
+    internal override CommandKind Kind => CommandKind.LeaseExpire;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

@@ -13,7 +13,7 @@ public sealed record LeaseGrant(long Id, long TtlSeconds) : Command
 
     internal const CommandFlags FlagsAllowed = CommandFlags.None;
 
-    public override CommandKind Kind => CommandKind.LeaseGrant;
+    internal override CommandKind Kind => CommandKind.LeaseGrant;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

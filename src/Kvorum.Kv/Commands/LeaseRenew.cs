@@ -12,7 +12,7 @@ public sealed record LeaseRenew(long Id) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.None;
 
-    public override CommandKind Kind => CommandKind.LeaseRenew;
+    internal override CommandKind Kind => CommandKind.LeaseRenew;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

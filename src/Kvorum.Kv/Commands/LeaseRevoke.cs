@@ -8,7 +8,7 @@ public sealed record LeaseRevoke(long Id) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.None;
 
-    public override CommandKind Kind => CommandKind.LeaseRevoke;
+    internal override CommandKind Kind => CommandKind.LeaseRevoke;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

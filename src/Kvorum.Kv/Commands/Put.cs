@@ -30,7 +30,7 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     /// </summary>
     public bool KeepsLease { get; init; }
 
-    public override CommandKind Kind => CommandKind.Put;
+    internal override CommandKind Kind => CommandKind.Put;
 
     internal override CommandFlags BodyFlags =>
         (ReturnPrevious ? CommandFlags.ReturnPrevious : 0) | (Lease != 0 ? CommandFlags.Lease : 0)
@@ -43,7 +43,7 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     /// <summary>
     /// Whether a command is a put with a TTL, or is a transaction that contains such a put in any branch.
     /// </summary>
-    public static bool HasTtl(Command? command) => command is Put { TtlSeconds: not 0 }
+    internal static bool HasTtl(Command? command) => command is Put { TtlSeconds: not 0 }
         || (command is Txn txn && txn.Any(static operation => HasTtl(operation.Command)));
 
     internal override void WriteBody(ref ByteWriter output)

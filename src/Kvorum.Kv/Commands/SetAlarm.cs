@@ -4,11 +4,11 @@ namespace Kvorum.Kv;
 /// Raises or clears an alarm (etcd v3 API, AlarmRequest) without incrementing the revision. The result's
 /// <see cref="CommandResult.Count"/> is 1 if the alarm was active before the command or is active after it.
 /// </summary>
-public sealed record SetAlarm(Alarm Alarm, bool IsRaised) : Command
+internal sealed record SetAlarm(Alarm Alarm, bool IsRaised) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.None;
 
-    public override CommandKind Kind => CommandKind.SetAlarm;
+    internal override CommandKind Kind => CommandKind.SetAlarm;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

@@ -4,11 +4,11 @@ namespace Kvorum.Kv;
 /// Raises the <see cref="ClusterVersion"/> without incrementing the revision. A lower or equal version changes nothing.
 /// Only the leader proposes it, as the last step of finalizing an upgrade.
 /// </summary>
-public sealed record SetClusterVersion(int Version) : Command
+internal sealed record SetClusterVersion(int Version) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.None;
 
-    public override CommandKind Kind => CommandKind.SetClusterVersion;
+    internal override CommandKind Kind => CommandKind.SetClusterVersion;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

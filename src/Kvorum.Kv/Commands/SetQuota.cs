@@ -5,9 +5,9 @@ namespace Kvorum.Kv;
 /// <see cref="CommandResult.Count"/> is 1 if a quota existed. Needs <see cref="ClusterVersion.Quotas"/>, and the root
 /// role while authentication is on.
 /// </summary>
-public sealed record SetQuota(Quota Quota) : Command
+internal sealed record SetQuota(Quota Quota) : Command
 {
-    public override CommandKind Kind => CommandKind.SetQuota;
+    internal override CommandKind Kind => CommandKind.SetQuota;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>The operation of a <see cref="TokenChange"/>. The numeric values are stored in the log.</summary>
-public enum TokenAction : byte
+internal enum TokenAction : byte
 {
     /// <summary>Adds a login token for the user who sent the command, and removes expired tokens.</summary>
     Issue = 0,
@@ -23,9 +23,9 @@ public enum TokenAction : byte
 /// existed. Needs <see cref="ClusterVersion.Authentication"/>.
 /// </summary>
 /// <param name="Now">The time on the proposing node. Like <c>ExpiresAt</c>, it is in Unix milliseconds.</param>
-public sealed record TokenChange(TokenAction Action, UInt128 Digest, long Now = 0, long ExpiresAt = 0) : Command
+internal sealed record TokenChange(TokenAction Action, UInt128 Digest, long Now = 0, long ExpiresAt = 0) : Command
 {
-    public override CommandKind Kind => CommandKind.TokenChange;
+    internal override CommandKind Kind => CommandKind.TokenChange;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 

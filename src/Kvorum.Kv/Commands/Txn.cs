@@ -34,7 +34,7 @@ public sealed record Txn(
 
     internal const CommandFlags FlagsAllowed = CommandFlags.None;
 
-    public override CommandKind Kind => CommandKind.Txn;
+    internal override CommandKind Kind => CommandKind.Txn;
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 
@@ -50,10 +50,10 @@ public sealed record Txn(
             or { Txn.HasRanges: true });
 
     /// <summary>Runs a read-only transaction on a view. Thread-safe.</summary>
-    public CommandResult Execute(IEngineView view) => Execute(view, long.MaxValue);
+    internal CommandResult Execute(IEngineView view) => Execute(view, long.MaxValue);
 
     /// <summary>Runs a read-only transaction on a view, with a limit on the memory of the response's rows.</summary>
-    public CommandResult Execute(IEngineView view, long memoryBytesMax)
+    internal CommandResult Execute(IEngineView view, long memoryBytesMax)
     {
         var state = new ViewState(view) { Budget = ResponseBudget.Of(memoryBytesMax) };
         var result = Run(state, writer: null);

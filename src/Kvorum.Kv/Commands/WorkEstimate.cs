@@ -5,7 +5,7 @@ namespace Kvorum.Kv;
 /// proposing node makes it. It includes the work of skipping tombstones in the in-memory engine, which differs between
 /// replicas because they drop tombstones at different times.
 /// </summary>
-public readonly struct WorkEstimate
+internal readonly struct WorkEstimate
 {
     /// <summary>
     /// The estimated amount of work that depends on the stored keys. Counting stops soon after it exceeds the maximum

@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>Compares keys lexicographically as unsigned bytes, which is the store's key order.</summary>
-public sealed class ByteArrayOrder : IComparer<byte[]>
+internal sealed class ByteArrayOrder : IComparer<byte[]>
 {
     public static readonly ByteArrayOrder Instance = new();
 

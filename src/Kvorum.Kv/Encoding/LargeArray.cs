@@ -1,6 +1,11 @@
 using System.Buffers;
 
+// Each copy counts its own allocations. Kv's has another namespace, because the projects that see it have their own.
+#if KV
+namespace Kvorum.Kv;
+#else
 namespace Kvorum;
+#endif
 
 /// <summary>
 /// Allocates arrays that may be as large as a stored value. This file is compiled into each project that needs it.

@@ -8,7 +8,7 @@ namespace Kvorum.Kv;
 /// A chain is a row with a complete value, plus the delta rows that follow it. Compaction hides a chain's old rows as
 /// usual, but may free them only together with its last row, since each delta depends on the rows before it.
 /// </remarks>
-public interface IDeltaEngine : IEngine
+internal interface IDeltaEngine : IEngine
 {
     internal const int ListBytesPerDeltaDefault = 256;
 
@@ -34,7 +34,7 @@ public interface IDeltaEngine : IEngine
 /// Gives access to the earlier rows that are needed to rebuild the full list value of a row that stores only a delta.
 /// This object is valid only as long as that row's spans are valid.
 /// </summary>
-public abstract class DeltaChain
+internal abstract class DeltaChain
 {
     /// <summary>The row's value, once it has been assembled.</summary>
     internal byte[]? Value { get; set; }

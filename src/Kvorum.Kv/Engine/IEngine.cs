@@ -12,7 +12,7 @@ namespace Kvorum.Kv;
 /// <see cref="EngineCorruptException"/> or <see cref="System.IO.IOException"/> must stop the node; any other exception
 /// is a bug in the engine. To test an implementation, subclass <c>EngineContractTests</c>.
 /// </remarks>
-public interface IEngine : IDisposable
+internal interface IEngine : IDisposable
 {
     /// <summary>
     /// The log index passed to the last <c>Publish</c> call; 0 for an empty engine. An in-memory engine always starts
@@ -205,7 +205,7 @@ public interface IEngine : IDisposable
 }
 
 /// <summary>The tables of metadata records. The numeric values are persisted, so add new ones at the end.</summary>
-public enum RecordTable : byte
+internal enum RecordTable : byte
 {
     /// <summary>
     /// A table with a single record: the state hash and the log position that correspond to the stored rows.
@@ -239,12 +239,12 @@ public enum RecordTable : byte
 }
 
 /// <summary>Receives a record; its spans are valid during the call.</summary>
-public delegate void RecordRead(ReadOnlySpan<byte> id, ReadOnlySpan<byte> content);
+internal delegate void RecordRead(ReadOnlySpan<byte> id, ReadOnlySpan<byte> content);
 
 /// <summary>
 /// A consistent read-only snapshot of an engine. Threads may use it concurrently, and disposing it twice is harmless.
 /// </summary>
-public interface IEngineView : IDisposable
+internal interface IEngineView : IDisposable
 {
     LogIndex Applied { get; }
 
@@ -310,7 +310,7 @@ public interface IEngineView : IDisposable
 }
 
 /// <summary>Receives rows; their spans are valid during the call.</summary>
-public interface IRowVisitor
+internal interface IRowVisitor
 {
     /// <returns>False to stop.</returns>
     bool Visit(in Row row);
@@ -319,7 +319,7 @@ public interface IRowVisitor
 /// <summary>
 /// Identifies a write by the store's revision and the write's index within that revision (etcd's main and sub).
 /// </summary>
-public readonly record struct Revision(long Main, int Sub) : IComparable<Revision>
+internal readonly record struct Revision(long Main, int Sub) : IComparable<Revision>
 {
     public int CompareTo(Revision other)
     {
@@ -334,10 +334,11 @@ public readonly record struct Revision(long Main, int Sub) : IComparable<Revisio
 /// <param name="Version">1 when the key is created, and incremented by each write.</param>
 /// <param name="Lease">0 for none.</param>
 /// <param name="IsTombstone">The key was deleted at <paramref name="Mod"/>; the value is empty.</param>
-public readonly record struct RowHeader(Revision Mod, long CreateRevision, long Version, long Lease, bool IsTombstone);
+internal readonly record struct RowHeader(
+    Revision Mod, long CreateRevision, long Version, long Lease, bool IsTombstone);
 
 /// <summary>Keys from <see cref="Start"/> (included) to <see cref="End"/> (excluded).</summary>
-public readonly ref struct KeyRange
+internal readonly ref struct KeyRange
 {
     private KeyRange(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool isUnbounded)
     {
@@ -365,4 +366,4 @@ public readonly ref struct KeyRange
 }
 
 /// <summary>Thrown when an engine's stored data, or a snapshot that is being loaded into it, is corrupt.</summary>
-public sealed class EngineCorruptException(string message) : Exception(message);
+internal sealed class EngineCorruptException(string message) : Exception(message);

@@ -6,7 +6,7 @@ namespace Kvorum.Kv;
 /// unchanged: an <see cref="System.IO.IOException"/> other than a failed sync, denied access, lack of memory, and an
 /// <see cref="EngineCorruptException"/>. Any other failure must stop the node.
 /// </remarks>
-public interface IFileEngine : IEngine
+internal interface IFileEngine : IEngine
 {
     /// <summary>
     /// The id of the engine's file format. Engines with equal ids can exchange files; 0 means that this engine cannot.

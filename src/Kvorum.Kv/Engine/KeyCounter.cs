@@ -11,7 +11,7 @@ namespace Kvorum.Kv;
 /// Only the engine's writer may call <see cref="Record"/> and <see cref="FindNewest"/>. Any thread may count.
 /// </remarks>
 /// <param name="revision">The initial revision: no key has been created or deleted after it yet.</param>
-public sealed class KeyCounter(long revision)
+internal sealed class KeyCounter(long revision)
 {
     private const int StrideMin = 128;
     private const int SampledKeysMin = 4 * StrideMin;

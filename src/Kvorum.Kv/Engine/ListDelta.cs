@@ -8,7 +8,7 @@ namespace Kvorum.Kv;
 /// previous one, followed by <see cref="Suffix"/>. Engines and snapshots share the encoding (docs/internals/formats.md,
 /// "List deltas").
 /// </summary>
-public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
+internal readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
 {
     internal const int HeaderBytes = 4 + 4;
 

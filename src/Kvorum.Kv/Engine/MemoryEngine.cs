@@ -11,7 +11,7 @@ namespace Kvorum.Kv;
 /// from being reused, a view pins a <see cref="PublishedState"/>. Released memory is reused only when no state
 /// published before the release is still pinned. src/Kvorum.Kv/DESIGN.md has the rationale and measurements.
 /// </remarks>
-public sealed class MemoryEngine : IDeltaEngine
+internal sealed class MemoryEngine : IDeltaEngine
 {
     private const long EmptyRevision = 1;
 

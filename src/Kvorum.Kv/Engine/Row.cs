@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>One version of a key. Its spans point into the engine's memory.</summary>
-public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RowHeader header)
+internal readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RowHeader header)
 {
     private readonly ReadOnlySpan<byte> _stored = value;
     private readonly DeltaChain? _chain;
@@ -77,7 +77,7 @@ public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
 /// A value that a storage engine keeps separately from its row and fetches on demand. This object is valid only as long
 /// as the spans of its <c>Row</c> are valid.
 /// </summary>
-public abstract class LazyValue(int length)
+internal abstract class LazyValue(int length)
 {
     public int Length => length;
 

@@ -6,13 +6,13 @@ namespace Kvorum.Kv;
 /// <param name="RenewedAt">
 /// The index of the log entry that granted or last renewed the lease. A checkpoint leaves it unchanged.
 /// </param>
-public readonly record struct LeaseChange(long Id, long TtlSeconds, ulong RenewedAt);
+internal readonly record struct LeaseChange(long Id, long TtlSeconds, ulong RenewedAt);
 
 /// <summary>A read-only copy of a lease's state.</summary>
 /// <param name="TtlSeconds">The granted TTL.</param>
 /// <param name="RenewedAt">Index of the log entry that granted or last renewed it.</param>
 /// <param name="Keys">The attached keys in key order; empty unless requested.</param>
-public sealed record LeaseView(long Id, long TtlSeconds, ulong RenewedAt, IReadOnlyList<byte[]> Keys)
+internal sealed record LeaseView(long Id, long TtlSeconds, ulong RenewedAt, IReadOnlyList<byte[]> Keys)
 {
     /// <summary>The remaining TTL as of the last renewal or checkpoint.</summary>
     public required long SecondsLeft { get; init; }

@@ -8,7 +8,7 @@ namespace Kvorum.Kv;
 /// the key's hash and a 20-bit serial number. The id alone therefore shows that the lease was created for that key, so
 /// snapshots need no flag to mark such leases.
 /// </summary>
-public static class OwnLease
+internal static class OwnLease
 {
     private const int SerialBits = 20;
     private const ulong SerialMask = (1 << SerialBits) - 1;

@@ -9,7 +9,7 @@ namespace Kvorum.Kv;
 /// white space, and escapes only quotes, backslashes and control characters. Input may use any legal escape and white
 /// space, but an unpaired surrogate is rejected as invalid text.
 /// </summary>
-public static class StringList
+internal static class StringList
 {
     /// <summary>The bytes that must be escaped inside a JSON string.</summary>
     private static readonly SearchValues<byte> Special = SearchValues.Create(

@@ -5,7 +5,7 @@ namespace Kvorum.Kv;
 /// regardless of which compacted rows each has physically dropped.
 /// </summary>
 /// <param name="AtRevision">The last revision to hash; 0 or less for the newest.</param>
-public sealed record HashQuery(long AtRevision)
+internal sealed record HashQuery(long AtRevision)
 {
     /// <summary>
     /// For a value that was built by appends, whether to hash only the stored delta of each version instead of its
@@ -110,5 +110,5 @@ public sealed record HashQuery(long AtRevision)
 /// <param name="Revision">The store's current revision.</param>
 /// <param name="CompactedRevision">The oldest revision readable; 0 when never compacted.</param>
 /// <param name="HashRevision">The last revision that the hash covers.</param>
-public sealed record HashResult(
+internal sealed record HashResult(
     CommandStatus Status, uint Hash, long Revision, long CompactedRevision, long HashRevision);

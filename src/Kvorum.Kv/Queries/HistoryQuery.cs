@@ -11,7 +11,7 @@ public sealed record KeyEvent(KeyValue Row, bool IsDelete)
     public int Bytes => Row.Key.Length + Row.Value.Length + 128;
 
     /// <summary>Creates an event from a copy of a stored row.</summary>
-    public static KeyEvent Of(in Row row) => row.Header.IsTombstone
+    internal static KeyEvent Of(in Row row) => row.Header.IsTombstone
         ? new KeyEvent(new KeyValue(row.Key.ToArray(), [], 0, row.Header.Mod.Main, 0, 0), IsDelete: true)
         : new KeyEvent(KeyValue.Of(row, row.CopyValue()), IsDelete: false);
 }
@@ -19,7 +19,7 @@ public sealed record KeyEvent(KeyValue Row, bool IsDelete)
 /// <summary>Reads the changes of a key range since a revision from the store, oldest first.</summary>
 /// <param name="RangeEnd">etcd's range_end, as in <see cref="RangeQuery"/>.</param>
 /// <param name="FromRevision">The first revision wanted.</param>
-public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> RangeEnd, long FromRevision)
+internal sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> RangeEnd, long FromRevision)
 {
     /// <summary>
     /// The default limit on the event bytes of one read: 16 MiB. A revision is never split, however large it is.
@@ -210,7 +210,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 
 /// <summary>The result of a <see cref="HistoryQuery"/>.</summary>
 /// <param name="CompleteTo">No event up to this revision is missing.</param>
-public sealed record HistoryResult(IReadOnlyList<KeyEvent> Events, long CompleteTo)
+internal sealed record HistoryResult(IReadOnlyList<KeyEvent> Events, long CompleteTo)
 {
     /// <summary>
     /// Whether the result is empty because the events of the next revision are larger than

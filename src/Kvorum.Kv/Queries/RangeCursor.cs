@@ -8,7 +8,7 @@ namespace Kvorum.Kv;
 /// <param name="query">
 /// The range to read, in ascending or descending key order. The size limits of a single response do not apply.
 /// </param>
-public struct RangeCursor(RangeQuery query, long revision)
+internal struct RangeCursor(RangeQuery query, long revision)
 {
     /// <summary>
     /// The maximum number of rows that one call of <c>Read</c> examines. This limits the call's duration if the visitor

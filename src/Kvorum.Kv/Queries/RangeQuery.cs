@@ -57,7 +57,7 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     /// <summary>
     /// The maximum number of rows to examine, in key order. It bounds the cost of the read, and also caps the count.
     /// </summary>
-    public long VisitMax { get; init; } = long.MaxValue;
+    internal long VisitMax { get; init; } = long.MaxValue;
 
     /// <summary>
     /// Whether the caller does not need <see cref="RangeResult.Count"/>. If true, a read in ascending or descending key
@@ -71,13 +71,13 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     /// must ignore the result. The callback is still called for the remaining rows, so that the caller learns how much
     /// memory is needed. This property is not encoded in log entries.
     /// </summary>
-    public Func<int, long, bool>? TryReserve { get; init; }
+    internal Func<int, long, bool>? TryReserve { get; init; }
 
     /// <summary>
     /// If set, a range read visits and counts only the keys inside these sorted, disjoint ranges. This property is not
     /// encoded in log entries, and is ignored when a transaction reads at the latest revision.
     /// </summary>
-    public IEnumerable<KeyPermission>? Within { get; init; }
+    internal IEnumerable<KeyPermission>? Within { get; init; }
 
     /// <summary>Leave out rows last written before this revision.</summary>
     public long ModRevisionMin { get; init; }
@@ -111,13 +111,13 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
         Ranges.Contains(key, rangeEnd, candidate);
 
     /// <summary>Executes the query on a view. Thread-safe.</summary>
-    public RangeResult Execute(IEngineView view) => Execute(view, long.MaxValue);
+    internal RangeResult Execute(IEngineView view) => Execute(view, long.MaxValue);
 
     /// <summary>
     /// Executes the query on a view. Rows beyond the memory limit are omitted, and <see cref="RangeResult.HasMore"/> is
     /// then set.
     /// </summary>
-    public RangeResult Execute(IEngineView view, long memoryBytesMax)
+    internal RangeResult Execute(IEngineView view, long memoryBytesMax)
     {
         var budget = ResponseBudget.Of(memoryBytesMax);
         return Execute(view, ref budget);

@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>Decides which callers may still use a shared resource that has reached its limit.</summary>
-public static class FairShare
+internal static class FairShare
 {
     /// <summary>
     /// Whether a caller may use more of the resource. Every caller may until the total usage exceeds the limit. After

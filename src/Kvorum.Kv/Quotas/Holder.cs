@@ -3,7 +3,7 @@ namespace Kvorum.Kv;
 /// <summary>
 /// Counts the leases and client sessions that one user owns, even after the user is deleted. Any thread may read it.
 /// </summary>
-public sealed class Holder
+internal sealed class Holder
 {
     internal Holder(string name) => Name = name;
 

@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>A prefix's quota and its usage as of the last applied entry. Any thread may read it.</summary>
-public sealed class PrefixUse
+internal sealed class PrefixUse
 {
     // These three fields are copied from the quota, which saves a cache miss on every write.
     private readonly ReadOnlyMemory<byte> _prefix;

@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>Limits on a prefix or a user. A null limit is no limit, and 0 allows nothing.</summary>
-public abstract record Quota
+internal abstract record Quota
 {
     /// <summary>The maximum number of prefix and user quotas together.</summary>
     public const int CountMax = 10_000;
@@ -78,7 +78,7 @@ public abstract record Quota
 /// ends up above its limit.
 /// </summary>
 /// <param name="Prefix">At most <see cref="PrefixBytesMax"/> bytes; empty for all keys.</param>
-public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
+internal sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
 {
     public const int PrefixBytesMax = 1_024;
 
@@ -111,7 +111,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
 /// <param name="User">
 /// The user's name; empty for the default quota, which supplies any limit that a user's own quota does not set.
 /// </param>
-public sealed record UserQuota(string User) : Quota
+internal sealed record UserQuota(string User) : Quota
 {
     /// <summary>
     /// The default <see cref="WorkMax"/> at cluster version 6, used if no quota sets that limit for the user.

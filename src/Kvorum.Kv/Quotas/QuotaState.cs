@@ -6,7 +6,7 @@ namespace Kvorum.Kv;
 /// All quotas of prefixes and users. Setting a quota creates a new instance, which reuses what has not changed; only
 /// the usage counters and parent links of the prefixes are modified in place.
 /// </summary>
-public sealed class QuotaState
+internal sealed class QuotaState
 {
     private PrefixUse[] _prefixes = [];
 

@@ -4,7 +4,7 @@ namespace Kvorum.Kv;
 /// Rebuilds the rows in a retried command's result by reading the key history. This is needed if the rows were too
 /// large to be stored with the original result in the client's session.
 /// </summary>
-public static class DroppedDetail
+internal static class DroppedDetail
 {
     /// <param name="result">A result with <see cref="CommandResult.IsDetailDropped"/> set.</param>
     /// <param name="view">A view that includes the command's effects.</param>

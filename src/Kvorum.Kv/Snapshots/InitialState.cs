@@ -6,7 +6,7 @@ namespace Kvorum.Kv;
 /// Builds a non-empty initial state for a new cluster from imported rows, which keep their original revisions. Every
 /// node of the cluster starts from the same state.
 /// </summary>
-public sealed class InitialState : IDisposable
+internal sealed class InitialState : IDisposable
 {
     /// <summary>
     /// The log index of the state. It is 1, not 0, so that a node without the state cannot catch up from the log alone

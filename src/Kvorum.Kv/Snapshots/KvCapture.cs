@@ -5,7 +5,7 @@ namespace Kvorum.Kv;
 /// <summary>
 /// A point-in-time capture of the state machine. Any thread can write it as a Raft snapshot's body or read its rows.
 /// </summary>
-public sealed class KvCapture : IDisposable
+internal sealed class KvCapture : IDisposable
 {
     private readonly IEngineView _view;
     private readonly SessionCapture _sessions;

@@ -3,7 +3,7 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>Returns the value that a reference stands for. The span must remain valid after later calls.</summary>
-public delegate ReadOnlySpan<byte> ValueResolver(ReadOnlySpan<byte> reference);
+internal delegate ReadOnlySpan<byte> ValueResolver(ReadOnlySpan<byte> reference);
 
 /// <summary>
 /// Wraps a view whose rows hold references to values instead of the values themselves, and resolves each reference when

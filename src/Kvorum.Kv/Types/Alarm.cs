@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>The type of an alarm (etcd v3 API, AlarmType, with etcd's numbers).</summary>
-public enum AlarmKind : byte
+internal enum AlarmKind : byte
 {
     /// <summary>
     /// The state exceeds a node's storage limit (etcd's NOSPACE). Writes that would enlarge it are refused.
@@ -14,4 +14,4 @@ public enum AlarmKind : byte
 
 /// <summary>An active alarm.</summary>
 /// <param name="Node">The id of the affected node; 0 for no particular node.</param>
-public readonly record struct Alarm(ulong Node, AlarmKind Kind);
+internal readonly record struct Alarm(ulong Node, AlarmKind Kind);

@@ -4,7 +4,7 @@ namespace Kvorum.Kv;
 /// Cluster versions. The replicated version decides which commands, messages and file formats are in use; it rises only
 /// after every member supports the new one, and never falls.
 /// </summary>
-public static class ClusterVersion
+internal static class ClusterVersion
 {
     /// <summary>
     /// The cluster version of the first release, whose nodes do not announce a version to their peers.

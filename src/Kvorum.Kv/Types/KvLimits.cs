@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>Limits of keys, values and commands, in bytes.</summary>
-public static class KvLimits
+internal static class KvLimits
 {
     /// <summary>The longest key: 64 KiB − 1.</summary>
     public const int KeyBytesMax = 65_535;

@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>Settings of the state machine. They must be equal on every replica, or the replicas diverge.</summary>
-public sealed record KvOptions
+internal sealed record KvOptions
 {
     /// <summary>
     /// The maximum number of client sessions. When it is exceeded, the user with the most sessions has their least

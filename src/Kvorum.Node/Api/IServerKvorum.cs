@@ -80,7 +80,7 @@ internal interface IServerKvorum : IKvorum
 
 /// <summary>A node's applied state at one moment.</summary>
 /// <param name="Term">The term of the last entry applied.</param>
-public sealed record NodeCapture(ulong Term, KvCapture State) : IDisposable
+internal sealed record NodeCapture(ulong Term, KvCapture State) : IDisposable
 {
     public void Dispose() => State.Dispose();
 }

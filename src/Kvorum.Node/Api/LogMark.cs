@@ -10,7 +10,7 @@ namespace Kvorum.Node;
 /// </param>
 /// <param name="UntilMilliseconds">The Unix time by which all entries up to <c>Index</c> had been applied.</param>
 /// <param name="Bytes">The approximate size of the entries since the previous sample.</param>
-public readonly record struct LogMark(
+internal readonly record struct LogMark(
     ulong Index, ulong Term, long Revision, ulong StateHash, long FromMilliseconds, long UntilMilliseconds, long Bytes)
 {
     /// <summary>Whether the time of each entry is known to within a second.</summary>

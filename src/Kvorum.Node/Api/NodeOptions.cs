@@ -3,7 +3,7 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>Options of a node. <see cref="KvorumNode"/> validates them, and they cannot change afterwards.</summary>
-public sealed record NodeOptions
+internal sealed record NodeOptions
 {
     private static readonly TimeSpan DefaultFairTimeoutMin = TimeSpan.FromSeconds(1);
 

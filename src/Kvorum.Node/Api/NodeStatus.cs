@@ -3,7 +3,7 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>A node's current role.</summary>
-public enum NodeRole
+internal enum NodeRole
 {
     Follower = 0,
     PreCandidate = 1,
@@ -13,7 +13,7 @@ public enum NodeRole
 }
 
 /// <summary>A consistent snapshot of a node's status.</summary>
-public sealed record NodeStatus
+internal sealed record NodeStatus
 {
     public required ulong ClusterId { get; init; }
 
@@ -249,7 +249,7 @@ public sealed record NodeStatus
 /// <param name="State">
 /// On the leader, the replication mode: "probe", "replicate" or "snapshot"; otherwise empty.
 /// </param>
-public readonly record struct MemberStatus(
+internal readonly record struct MemberStatus(
     ulong Node, bool IsVoter, bool IsConnected, bool MayVote, ulong Match, ulong Next, string State)
 {
     /// <summary>The member's name and URLs; null for an initial member that has not published them yet.</summary>

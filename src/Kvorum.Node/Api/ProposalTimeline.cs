@@ -5,7 +5,7 @@ namespace Kvorum.Node;
 /// in; read them once the proposal's task has completed. Times are timestamps of <paramref name="time"/>, and 0 for a
 /// stage that was not reached.
 /// </summary>
-public sealed class ProposalTimeline(TimeProvider time)
+internal sealed class ProposalTimeline(TimeProvider time)
 {
     /// <summary>When the proposal was appended to the leader's log or forwarded to the leader.</summary>
     public long ProposedAt { get; internal set; }

@@ -3,7 +3,7 @@ namespace Kvorum.Node;
 /// <summary>
 /// Checks from a node's status whether the cluster has reached a version, and explains what prevents the upgrade.
 /// </summary>
-public static class VersionChecks
+internal static class VersionChecks
 {
     /// <summary>Throws unless the cluster has reached the version that a feature needs.</summary>
     /// <param name="feature">The subject of the error message, such as "Authentication".</param>

@@ -7,7 +7,7 @@ namespace Kvorum.Node;
 /// marks are accurate to the millisecond, and older ones are merged. The list is not part of the replicated state, and
 /// is empty at startup. Thread-safe.
 /// </summary>
-public sealed class LogMarks
+internal sealed class LogMarks
 {
     internal const int MarksMax = 16_384;
 

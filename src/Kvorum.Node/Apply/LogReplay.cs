@@ -5,7 +5,7 @@ namespace Kvorum.Node;
 
 /// <summary>Rebuilds a past state outside of a node, from a captured state and the log entries after it.</summary>
 /// <param name="engine">An empty engine, which the caller disposes.</param>
-public sealed class LogReplay(IEngine engine)
+internal sealed class LogReplay(IEngine engine)
 {
     private const int EntriesPerBatch = 256;
 

@@ -16,7 +16,7 @@ namespace Kvorum.Node;
 /// </remarks>
 /// <param name="former">The node's options in the old cluster.</param>
 /// <param name="next">The node's options in the new cluster, with the same data directory.</param>
-public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
+internal sealed class ClusterConversion(NodeOptions former, NodeOptions next)
 {
     private const string StagingName = "new-cluster";
     private const string CompleteName = "complete";

@@ -3,7 +3,7 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>Reads and durably writes small metadata files that a node's host keeps in the data directory.</summary>
-public static class DirectoryNote
+internal static class DirectoryNote
 {
     /// <summary>The maximum size of a metadata file, in bytes.</summary>
     public const int BytesMax = 1024 * 1024;

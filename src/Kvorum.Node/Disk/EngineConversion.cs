@@ -8,13 +8,13 @@ namespace Kvorum.Node;
 /// <param name="Applied">The last log entry that the converted state includes; 0 if it includes none.</param>
 /// <param name="StateHash">The running hash as of that entry.</param>
 /// <param name="RowsHash">A checksum over all rows that can be read.</param>
-public sealed record ConversionResult(ulong Applied, long Revision, long KeyCount, ulong StateHash, uint RowsHash);
+internal sealed record ConversionResult(ulong Applied, long Revision, long KeyCount, ulong StateHash, uint RowsHash);
 
 /// <summary>
 /// Converts a stopped node's data between the in-memory engine, which persists through snapshots, and an on-disk
 /// engine. The log is unchanged, and the node replays it from the last converted entry.
 /// </summary>
-public sealed class EngineConversion : IDisposable
+internal sealed class EngineConversion : IDisposable
 {
     private readonly FileDisk _disk = new();
     private readonly DataDirectory _directory;

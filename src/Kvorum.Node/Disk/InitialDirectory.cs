@@ -9,7 +9,7 @@ namespace Kvorum.Node;
 /// Builds the data directory for a node of a new cluster that starts from an existing state. The directory is locked
 /// until this object is disposed.
 /// </summary>
-public sealed class InitialDirectory : IDisposable
+internal sealed class InitialDirectory : IDisposable
 {
     private readonly NodeOptions _options;
     private readonly FileDisk _disk;

@@ -1,7 +1,7 @@
 namespace Kvorum.Node;
 
 /// <summary>Runs a node's work: on threads in production, and in virtual time in the simulator.</summary>
-public interface IExecutor
+internal interface IExecutor
 {
     /// <summary>Creates a worker that calls <paramref name="turn"/> after each wake-up, never concurrently.</summary>
     /// <param name="name">For thread names and traces.</param>
@@ -22,7 +22,7 @@ public interface IExecutor
 /// <summary>
 /// Runs one component's work function, one call at a time. The code refers to each such call as a "turn".
 /// </summary>
-public interface IWorker
+internal interface IWorker
 {
     /// <summary>
     /// Ensures that the work function is called at least once after this call. Several wake-ups before the work
@@ -47,7 +47,7 @@ public interface IWorker
 /// Selects another thread on which a woken worker may run. Running there instead of on the worker's dedicated thread
 /// saves a context switch.
 /// </summary>
-public enum Handoff
+internal enum Handoff
 {
     /// <summary>
     /// Run on the calling thread once it has finished its current work, if that thread has offered to run workers

@@ -6,7 +6,7 @@ namespace Kvorum.Node;
 /// so that a transport does not depend on Raft's types. A transport delivers the whole <see cref="PeerHello"/>, and
 /// calls <see cref="PeerGate.Connected"/> for every connection.
 /// </remarks>
-public interface ITransport
+internal interface ITransport
 {
     /// <summary>
     /// Copies one frame into the send queue and returns immediately. The frame is silently dropped if there is no

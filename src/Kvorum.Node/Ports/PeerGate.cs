@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 /// The interface through which a transport talks to the node. The transport uses it to deliver frames from peers, and
 /// to ask whether to accept a connection. Thread-safe.
 /// </summary>
-public sealed class PeerGate
+internal sealed class PeerGate
 {
     /// <summary>
     /// The largest frame while commands stay within the default limits: 4 MiB, which is one entry plus headroom.

@@ -8,7 +8,7 @@ namespace Kvorum.Node;
 /// Only this class, its workers and <see cref="ThreadLoan"/> manage threads. The rest of the project uses
 /// <see cref="IExecutor"/>.
 /// </remarks>
-public sealed class ThreadExecutor : IExecutor
+internal sealed class ThreadExecutor : IExecutor
 {
     private readonly Lock _lock = new();
     private volatile ThreadWorker[] _workers = [];

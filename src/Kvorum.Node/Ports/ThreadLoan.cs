@@ -7,7 +7,7 @@ namespace Kvorum.Node;
 /// context switch.
 /// </summary>
 /// <remarks>Use and dispose this object on the thread that created it.</remarks>
-public sealed class ThreadLoan : IDisposable
+internal sealed class ThreadLoan : IDisposable
 {
     /// <summary>
     /// The maximum number of times that one call of <see cref="RunWorkers"/> runs a worker. Without a limit, busy

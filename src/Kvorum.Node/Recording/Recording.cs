@@ -13,7 +13,7 @@ namespace Kvorum.Node;
 /// The host creates the recording and passes it to a node as <see cref="NodeOptions.Recording"/>. It therefore survives
 /// when the node is stopped and opened again.
 /// </remarks>
-public sealed class Recording
+internal sealed class Recording
 {
     /// <summary>
     /// The recording's maximum size in bytes. The actual capacity is this or 1/96 of the available memory, whichever is

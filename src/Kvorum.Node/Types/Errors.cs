@@ -105,7 +105,7 @@ public sealed class NodeStoppedException(string reason)
 }
 
 /// <summary>A change of the membership or of the leader is not allowed now; nothing was proposed.</summary>
-public sealed class MemberChangeRefusedException(string why)
+internal sealed class MemberChangeRefusedException(string why)
     : KvorumException($"The change was refused: {why}")
 {
     public override bool IsSafeToRetry => true;

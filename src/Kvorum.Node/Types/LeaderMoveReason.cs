@@ -1,7 +1,7 @@
 namespace Kvorum.Node;
 
 /// <summary>Why a leader transfers leadership without being asked.</summary>
-public enum LeaderMoveReason
+internal enum LeaderMoveReason
 {
     /// <summary>The leader's disk is full.</summary>
     FullDisk = 0,

@@ -7,7 +7,7 @@ namespace Kvorum.Node;
 /// <param name="Name">A readable name, unique in the cluster.</param>
 /// <param name="PeerUrl">Where peers reach it, e.g. "http://127.0.0.1:2380".</param>
 /// <param name="ClientUrls">Where clients reach it; may be empty until the node has published them.</param>
-public sealed record MemberAddress(ulong Node, string Name, string PeerUrl, IReadOnlyList<string> ClientUrls)
+internal sealed record MemberAddress(ulong Node, string Name, string PeerUrl, IReadOnlyList<string> ClientUrls)
 {
     internal static MemberAddress Of(MemberRecord record) =>
         new(record.Node.Value, record.Name, record.PeerUrl, record.ClientUrls);
@@ -16,7 +16,7 @@ public sealed record MemberAddress(ulong Node, string Name, string PeerUrl, IRea
 }
 
 /// <summary>The kinds of membership change. One runs at a time (thesis ch. 4).</summary>
-public enum MemberChangeKind
+internal enum MemberChangeKind
 {
     /// <summary>Adds a learner, which is promoted automatically once it has caught up.</summary>
     Add = 1,
@@ -42,7 +42,7 @@ public enum MemberChangeKind
 /// <param name="Node">The member to change. For Add, the id in <paramref name="New"/>.</param>
 /// <param name="New">For Add, Replace and Update, the new or updated member with its addresses; otherwise null.</param>
 /// <param name="StaysLearner">For Add, disables automatic promotion.</param>
-public sealed record MemberChange(MemberChangeKind Kind, ulong Node, MemberAddress? New, bool StaysLearner = false)
+internal sealed record MemberChange(MemberChangeKind Kind, ulong Node, MemberAddress? New, bool StaysLearner = false)
 {
     internal MembershipChange ToRaft() =>
         new((MembershipChangeKind)Kind, new NodeId(Node), New?.ToRecord(), StaysLearner);
@@ -54,6 +54,6 @@ public sealed record MemberChange(MemberChangeKind Kind, ulong Node, MemberAddre
 /// <param name="VotersAfter">Ids of the voters when the change (and the promotion it leads to) is done.</param>
 /// <param name="QuorumAfter">The size of a majority of those voters.</param>
 /// <param name="FailuresToleratedAfter">The number of those voters that may fail.</param>
-public sealed record MemberChangePlan(
+internal sealed record MemberChangePlan(
     string? Refusal, IReadOnlyList<ulong> VotersBefore, IReadOnlyList<ulong> VotersAfter, int QuorumAfter,
     int FailuresToleratedAfter);

@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 /// A histogram of durations with fixed buckets, as Prometheus expects. Each bucket has equal sub-buckets, from which
 /// quantiles are estimated. Thread-safe.
 /// </summary>
-public sealed class DurationHistogram
+internal sealed class DurationHistogram
 {
     /// <summary>
     /// The number of sub-buckets per bucket. An estimated quantile is thus accurate to an eighth of a bucket's width.
@@ -77,7 +77,7 @@ public sealed class DurationHistogram
 }
 
 /// <summary>A snapshot of a histogram's counts.</summary>
-public sealed class DurationCounts
+internal sealed class DurationCounts
 {
     private readonly long[] _parts;
 
@@ -121,7 +121,7 @@ public sealed class DurationCounts
 }
 
 /// <summary>Counters and histograms of one node, for the metrics endpoint.</summary>
-public sealed class NodeMetrics
+internal sealed class NodeMetrics
 {
     /// <summary>Duration of one write-and-sync of the log.</summary>
     public DurationHistogram Sync { get; } = new();

@@ -3,7 +3,7 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>Hooks that inject disk faults into a node, for demonstrations. A production node has none.</summary>
-public sealed class NodeLab
+internal sealed class NodeLab
 {
     /// <summary>
     /// Called on the syncing thread before each file sync, and may block to simulate a slow disk. It returns null to

@@ -14,7 +14,7 @@ namespace Kvorum.Node;
 /// <param name="RememberedIncarnation">
 /// The id that the sender has recorded for the receiver's data directory; 0 if it has none.
 /// </param>
-public readonly record struct PeerHello(
+internal readonly record struct PeerHello(
     ulong ClusterId, ulong Node, ulong To, ulong Incarnation, ulong RememberedIncarnation)
 {
     /// <summary>Encoded size in bytes, magic and version included.</summary>

@@ -16,7 +16,7 @@ namespace Kvorum.Node;
 /// The last index that the node acknowledged. The node's log must reach this index, unless the node's current term is
 /// above <paramref name="AcknowledgedTerm"/>.
 /// </param>
-public readonly record struct PeerPromise(ulong Term, ulong AcknowledgedTerm, ulong AcknowledgedIndex)
+internal readonly record struct PeerPromise(ulong Term, ulong AcknowledgedTerm, ulong AcknowledgedIndex)
 {
     /// <summary>Whether a node that recovered this term and last index has lost durable data.</summary>
     internal bool IsBroken(ulong term, ulong lastIndex) =>

@@ -5,7 +5,7 @@ namespace Kvorum.Node;
 /// </summary>
 /// <param name="Supported">The highest version that its build supports.</param>
 /// <param name="Required">The version that a build must support to open the peer's data directory.</param>
-public readonly record struct PeerVersions(int Supported, int Required)
+internal readonly record struct PeerVersions(int Supported, int Required)
 {
     /// <summary>
     /// The <see cref="Kv.IFileEngine.FileFormat"/> of the peer's engine; 0 if it accepts snapshots only as rows, not as

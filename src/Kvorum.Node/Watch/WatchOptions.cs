@@ -22,7 +22,7 @@ public sealed record WatchOptions(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 }
 
 /// <summary>The default limits for watches.</summary>
-public static class WatchLimits
+internal static class WatchLimits
 {
     /// <summary>The number of recent events that the node buffers for watchers.</summary>
     public const int RecentEventsMax = 65_536;

@@ -3,7 +3,7 @@ using System.Buffers.Binary;
 namespace Kvorum.RocksDb;
 
 /// <summary>The cluster and node that own an engine's directory.</summary>
-public readonly record struct EngineIdentity(ulong ClusterId, ulong Node)
+internal readonly record struct EngineIdentity(ulong ClusterId, ulong Node)
 {
     internal byte[] Encode()
     {

@@ -5,7 +5,7 @@ namespace Kvorum.RocksDb;
 /// <summary>
 /// Finds and loads the native RocksDB library: the bundled one if present, and otherwise the system's.
 /// </summary>
-public static class RocksLibrary
+internal static class RocksLibrary
 {
     /// <summary>The library name in the imports of <see cref="Native"/>.</summary>
     internal const string Name = "rocksdb";

@@ -10,7 +10,7 @@ namespace Kvorum.Server;
 /// The number of keys that were imported without a lease, because their lease was missing from the snapshot.
 /// </param>
 /// <param name="UserCount">The number of users, which keep their passwords and roles.</param>
-public sealed record EtcdImportResult(
+internal sealed record EtcdImportResult(
     long Revision, long KeyCount, int LeaseCount, int DetachedKeys, int UserCount)
 {
     public int RoleCount { get; init; }
@@ -22,7 +22,7 @@ public sealed record EtcdImportResult(
 /// <summary>
 /// Options for an import. All nodes of a new cluster must use the same ones, or they form different clusters.
 /// </summary>
-public sealed record EtcdImportOptions
+internal sealed record EtcdImportOptions
 {
     /// <summary>The largest <see cref="RevisionIncrease"/>.</summary>
     public const long RevisionIncreaseMax = 1_000_000_000_000;
@@ -84,7 +84,7 @@ public sealed record EtcdImportOptions
 }
 
 /// <summary>Creates the data directories of a new cluster from an etcd snapshot.</summary>
-public static class EtcdImport
+internal static class EtcdImport
 {
     /// <summary>
     /// Creates the data directory of one node of a new cluster. Run it with the same file for every member of

@@ -11,7 +11,7 @@ namespace Kvorum.Server;
 /// <param name="Hash">SHA-256 of the database, in hexadecimal.</param>
 /// <param name="HasHash">Whether the file includes its hash, so that corruption can be detected.</param>
 /// <param name="Members">The members of the source cluster.</param>
-public sealed record EtcdSnapshot(
+internal sealed record EtcdSnapshot(
     long Revision, long CompactedRevision, long KeyCount, int LeaseCount, int UserCount, long FileBytes, string Hash,
     bool HasHash, IReadOnlyList<EtcdSnapshotMember> Members)
 {
@@ -45,11 +45,11 @@ public sealed record EtcdSnapshot(
 
 /// <summary>A member of a snapshot's source cluster.</summary>
 /// <param name="Name">The member's name; empty if the snapshot has only its id.</param>
-public sealed record EtcdSnapshotMember(
+internal sealed record EtcdSnapshotMember(
     ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, bool IsLearner);
 
 /// <summary>
 /// The progress of reading a snapshot. Each byte is counted twice: once when it is verified, and once when it is
 /// loaded.
 /// </summary>
-public readonly record struct EtcdSnapshotProgress(long BytesDone, long BytesTotal);
+internal readonly record struct EtcdSnapshotProgress(long BytesDone, long BytesTotal);

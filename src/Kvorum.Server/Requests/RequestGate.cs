@@ -238,7 +238,7 @@ internal sealed class RequestGate
 
     public void Open(KvorumNode restarted)
     {
-        ((INode)restarted).ReportWaitsTo(Shortages.CountWait);
+        restarted.ReportWaitsTo(Shortages.CountWait);
         var metrics = restarted.Metrics;
         var auth = IsAuthKnown ? Auth : null;
         _metrics = metrics;

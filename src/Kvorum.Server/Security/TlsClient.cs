@@ -7,7 +7,7 @@ using Kvorum.Protocol.Tls;
 namespace Kvorum.Server;
 
 /// <summary>TLS settings for outgoing connections.</summary>
-public static class TlsClient
+internal static class TlsClient
 {
     /// <summary>Loads the trusted CAs and the client certificate for an HTTP client.</summary>
     /// <exception cref="ArgumentException">

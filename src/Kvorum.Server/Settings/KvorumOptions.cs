@@ -211,7 +211,7 @@ public sealed class KvorumOptions
     /// Replaces the memory engine. The package <c>Kvorum.RocksDb</c> calls this in <c>UseRocksDb</c>.
     /// </summary>
     /// <returns>The same options.</returns>
-    public KvorumOptions UseEngine(StorageEngine engine)
+    internal KvorumOptions UseEngine(StorageEngine engine)
     {
         ArgumentNullException.ThrowIfNull(engine);
         Engine = engine;

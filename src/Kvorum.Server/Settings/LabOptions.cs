@@ -3,7 +3,7 @@ namespace Kvorum.Server;
 /// <summary>
 /// Enables fault injection on this node and its links through the <c>/lab</c> routes. Use it only with disposable data.
 /// </summary>
-public sealed record LabOptions
+internal sealed record LabOptions
 {
     /// <summary>
     /// Whether the <c>/lab</c> routes accept requests from other machines. By default they accept only local requests.

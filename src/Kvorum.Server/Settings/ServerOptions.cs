@@ -4,10 +4,10 @@ using static Kvorum.Server.ScalarSetting;
 namespace Kvorum.Server;
 
 /// <summary>The name and peer URL of a member of the initial cluster.</summary>
-public sealed record ClusterMember(string Name, Uri PeerUrl);
+internal sealed record ClusterMember(string Name, Uri PeerUrl);
 
 /// <summary>Options of a standalone node. <c>kvorum serve</c> builds them from its flags, variables and file.</summary>
-public sealed record ServerOptions
+internal sealed record ServerOptions
 {
     private static readonly NodeOptions NodeDefaults = new() { Name = "", Node = 0, ClusterId = 0, DataPath = "" };
 

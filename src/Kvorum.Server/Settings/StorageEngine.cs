@@ -7,7 +7,7 @@ namespace Kvorum.Server;
 /// <param name="Open">
 /// A function that opens the engine for a node. It is called after the node's data directory has been locked.
 /// </param>
-public sealed record StorageEngine(string Name, Func<EngineOwner, IEngine> Open)
+internal sealed record StorageEngine(string Name, Func<EngineOwner, IEngine> Open)
 {
     /// <summary>The name of the memory engine.</summary>
     public const string Memory = "memory";
@@ -15,4 +15,4 @@ public sealed record StorageEngine(string Name, Func<EngineOwner, IEngine> Open)
 
 /// <summary>Identifies the node whose data an engine stores.</summary>
 /// <param name="DataPath">The node's data directory.</param>
-public readonly record struct EngineOwner(string DataPath, ulong ClusterId, ulong Node);
+internal readonly record struct EngineOwner(string DataPath, ulong ClusterId, ulong Node);

@@ -34,7 +34,7 @@ public sealed class CurrentBackupTests
     [Theory]
     [InlineData(AlarmKind.Corrupt)]
     [InlineData(AlarmKind.SpaceExceeded)]
-    public async Task An_alarm_prevents_no_backup(AlarmKind alarm)
+    internal async Task An_alarm_prevents_no_backup(AlarmKind alarm)
     {
         await using var cluster = new TestCluster(1);
         await cluster.StartAllAsync();

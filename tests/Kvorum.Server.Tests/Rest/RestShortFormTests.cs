@@ -27,7 +27,7 @@ public sealed class RestShortFormTests
     [Theory]
     [InlineData(NodeRole.Leader, HttpStatusCode.OK)]
     [InlineData(NodeRole.Follower, HttpStatusCode.Found)]
-    public async Task A_mistyped_probe_fails_unless_its_key_exists(NodeRole role, HttpStatusCode existing)
+    internal async Task A_mistyped_probe_fails_unless_its_key_exists(NodeRole role, HttpStatusCode existing)
     {
         await using var host = await RestHost.StartAsync(leaderUrl: "http://leader.test:2389,http://127.0.0.1:2389");
         host.Client.DefaultRequestHeaders.Host = "localhost:2379";

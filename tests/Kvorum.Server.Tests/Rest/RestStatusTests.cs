@@ -78,7 +78,7 @@ public sealed partial class RestStatusTests
     [InlineData(NodeRole.Candidate, "Candidate", 1)]
     [InlineData(NodeRole.Leader, "Leader", 2)]
     [InlineData(NodeRole.Stopped, "Stopped", 0)]
-    public async Task Every_role_has_its_word_and_number(NodeRole role, string word, int number)
+    internal async Task Every_role_has_its_word_and_number(NodeRole role, string word, int number)
     {
         await using var host = await RestHost.StartAsync();
         host.Kvorum.Role = role;

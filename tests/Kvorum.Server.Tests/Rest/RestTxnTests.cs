@@ -107,7 +107,7 @@ public sealed class RestTxnTests
     [Theory]
     [InlineData(Kv.AlarmKind.SpaceExceeded, HttpStatusCode.InsufficientStorage, "space-exceeded")]
     [InlineData(Kv.AlarmKind.Corrupt, HttpStatusCode.InternalServerError, "cluster-corrupt")]
-    public async Task What_an_alarm_refuses_runs_under_the_same_idempotency_key_when_it_is_lifted(
+    internal async Task What_an_alarm_refuses_runs_under_the_same_idempotency_key_when_it_is_lifted(
         Kv.AlarmKind kind, HttpStatusCode status, string problem)
     {
         await using var host = await RestHost.StartAsync();

@@ -193,9 +193,10 @@ internal sealed class Sample
     }
 
     private static IEnumerable<PropertyInfo> Settable(Type type) =>
-        type.GetProperties(BindingFlags.Public | BindingFlags.Instance)
+        type.GetProperties(BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance)
             .Where(property => property.Name is not ("SkipsCount" or "TryReserve" or "Within")) // Of local reads only.
-            .Where(property => property.SetMethod is { IsPublic: true } && property.GetIndexParameters().Length == 0);
+            .Where(property => property.SetMethod is { IsPublic: true } or { IsAssembly: true })
+            .Where(property => property.GetIndexParameters().Length == 0);
 
     private static bool IsCopy(ConstructorInfo constructor, Type type) =>
         constructor.GetParameters() is [{ } only] && only.ParameterType == type;

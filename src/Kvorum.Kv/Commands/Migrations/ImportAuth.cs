@@ -7,9 +7,9 @@ namespace Kvorum.Kv;
 /// <param name="Auth">
 /// The source's users and roles. Its tokens and member secret are left out of the encoded command.
 /// </param>
-public sealed record ImportAuth(AuthState Auth) : MigrationCommand
+internal sealed record ImportAuth(AuthState Auth) : MigrationCommand
 {
-    public override CommandKind Kind => CommandKind.ImportAuth;
+    internal override CommandKind Kind => CommandKind.ImportAuth;
 
     internal override int BodySize => Records.Sum(record => 2 + 4 + record.Id.Length + record.Content.Length) + 2;
 

@@ -15,7 +15,7 @@ namespace Kvorum.Kv;
 /// The source revision that comes just before the imported rows. The store must already have reached it.
 /// </param>
 /// <param name="Rows">The rows in revision order, encoded by <see cref="Write"/>.</param>
-public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : MigrationCommand
+internal sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : MigrationCommand
 {
     internal const long RevisionMax = long.MaxValue / 2;
 
@@ -24,7 +24,7 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
     /// </summary>
     public long CompactRevision { get; init; }
 
-    public override CommandKind Kind => CommandKind.ImportRows;
+    internal override CommandKind Kind => CommandKind.ImportRows;
 
     internal override int BodySize => 8 + 8 + 4 + Rows.Length;
 

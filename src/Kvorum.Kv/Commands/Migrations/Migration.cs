@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>The phases of a <see cref="Migration"/>, which only advance. The numeric values are persisted.</summary>
-public enum MigrationPhase : byte
+internal enum MigrationPhase : byte
 {
     /// <summary>
     /// Rows are being copied from a snapshot of the source cluster. In this phase, the revision recorded in the
@@ -36,7 +36,7 @@ public enum MigrationPhase : byte
 /// </summary>
 /// <param name="Source">The cluster id of the other store.</param>
 /// <param name="Revision">A revision whose meaning depends on the phase; see <see cref="MigrationPhase"/>.</param>
-public sealed record Migration(ulong Source, MigrationPhase Phase, long Revision)
+internal sealed record Migration(ulong Source, MigrationPhase Phase, long Revision)
 {
     internal const int Bytes = 1 + 8 + 8;
 
@@ -80,7 +80,7 @@ public sealed record Migration(ulong Source, MigrationPhase Phase, long Revision
 /// A step of a <see cref="Migration"/>. It is safe to repeat, and needs <see cref="ClusterVersion.Migration"/>. A step
 /// that is not allowed in the current state fails with <see cref="CommandStatus.MigrationRefused"/>.
 /// </summary>
-public abstract record MigrationCommand : Command
+internal abstract record MigrationCommand : Command
 {
     private protected MigrationCommand()
     {

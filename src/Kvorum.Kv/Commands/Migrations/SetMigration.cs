@@ -3,7 +3,7 @@ namespace Kvorum.Kv;
 /// <summary>
 /// Starts a data migration into a store that has not been used yet, or moves a running migration to its next phase.
 /// </summary>
-public sealed record SetMigration(Migration Next) : MigrationCommand
+internal sealed record SetMigration(Migration Next) : MigrationCommand
 {
     private const int LeaseBytes = 8 + 8;
 
@@ -13,7 +13,7 @@ public sealed record SetMigration(Migration Next) : MigrationCommand
     /// </summary>
     public IReadOnlyList<(long Id, long TtlSeconds)> Leases { get; init; } = [];
 
-    public override CommandKind Kind => CommandKind.SetMigration;
+    internal override CommandKind Kind => CommandKind.SetMigration;
 
     internal override int BodySize => Migration.Bytes + 4 + (Leases.Count * LeaseBytes);
 
