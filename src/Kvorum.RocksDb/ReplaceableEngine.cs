@@ -70,7 +70,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 
     public bool KeepsRecords => true;
 
-    public int ListBytesPerDelta => ((IDeltaEngine)_engine).ListBytesPerDelta;
+    public int ListBytesPerDelta => _engine.ListBytesPerDelta;
 
     public void SendFiles(Func<IEngine, ByteSink> begin)
     {
@@ -166,14 +166,14 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
         _engine.Clear();
     }
 
-    public void Discard() => ((IEngine)_engine).Discard();
+    public void Discard() => _engine.Discard();
 
     public long FindCompaction(long bytes) => _engine.FindCompaction(bytes);
 
     public long? FindCompactionKeeping(long bytes, long revisionMax) =>
-        ((IEngine)_engine).FindCompactionKeeping(bytes, revisionMax);
+        _engine.FindCompactionKeeping(bytes, revisionMax);
 
-    public void RequestShrink() => ((IEngine)_engine).RequestShrink();
+    public void RequestShrink() => _engine.RequestShrink();
 
     public void UseClusterVersion(int version) => _engine.UseClusterVersion(version);
 
@@ -198,7 +198,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 
     public void DemandRoomToFlush() => _engine.DemandRoomToFlush();
 
-    public long MeasureSpareDisk() => ((IEngine)_engine).MeasureSpareDisk();
+    public long MeasureSpareDisk() => _engine.MeasureSpareDisk();
 
     public void Publish(LogIndex applied, long revision) => _engine.Publish(applied, revision);
 

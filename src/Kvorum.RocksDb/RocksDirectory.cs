@@ -16,7 +16,6 @@ internal static class RocksDirectory
     /// </remarks>
     public static IEngine Open(string path, RocksOptions options, EngineIdentity identity)
     {
-        ArgumentNullException.ThrowIfNull(options);
         return new ReplaceableEngine(new FileDisk(), path, options, identity);
     }
 

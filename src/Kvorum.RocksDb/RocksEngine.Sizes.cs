@@ -61,15 +61,15 @@ internal sealed partial class RocksEngine
     public long FindCompaction(long bytes) => Math.Min(
         Revision, CompactionSearch.Freeing(_database, _generation, _workStart, _compression.ToRawBytes(bytes)));
 
-    long? IEngine.FindCompactionKeeping(long bytes, long revisionMax) => _search.FreeingAtMost(
+    public long? FindCompactionKeeping(long bytes, long revisionMax) => _search.FreeingAtMost(
         _database, _generation, _workStart, (_isCounted ? _sizes.History : 0) - _compression.ToRawBytes(bytes),
         Math.Min(revisionMax, Revision));
 
-    void IEngine.RequestShrink() => Volatile.Write(ref _isShrinkWanted, true);
+    public void RequestShrink() => Volatile.Write(ref _isShrinkWanted, true);
 
-    long IEngine.MeasureSpareDisk() =>
+    public long MeasureSpareDisk() =>
         _disk.MeasureSpare(Newest, DataBytes - HistoryBytes)
-        ?? (Volatile.Read(ref _isDisposed) != 0 ? _disk.FreeBytes : ((IEngine)this).MeasureSpareDisk());
+        ?? (Volatile.Read(ref _isDisposed) != 0 ? _disk.FreeBytes : MeasureSpareDisk());
 
     internal void EnsureFreeSpace(long needed) => _disk.Demand(needed);
 

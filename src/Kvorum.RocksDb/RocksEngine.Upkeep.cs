@@ -35,7 +35,6 @@ internal sealed partial class RocksEngine
 
     public void ScanRecords(RecordTable table, RecordRead read)
     {
-        ArgumentNullException.ThrowIfNull(read);
         var (start, end) = Keys.Bounds(_generation, TableOf(table), KeyRange.From([]));
         using var cursor = OpenStaged(start, end);
         for (var isAtKey = cursor.Seek(start); isAtKey; isAtKey = cursor.MoveNext())
@@ -123,6 +122,9 @@ internal sealed partial class RocksEngine
         _compacted = 0;
         _workStart = WorkAt(0);
     }
+
+    /// <summary>Does nothing, because the published rows are on disk.</summary>
+    public void Discard() { }
 
     public void Load(in Row row)
     {

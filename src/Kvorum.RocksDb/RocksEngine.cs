@@ -153,6 +153,8 @@ internal sealed partial class RocksEngine : IDeltaEngine
 
     public bool KeepsRecords => true;
 
+    public int ListBytesPerDelta => IDeltaEngine.ListBytesPerDeltaDefault;
+
     private bool IsLoading => _generation != _newest.State.Generation;
 
     private RowReader StagedReader => field?.Generation == _generation
@@ -170,7 +172,6 @@ internal sealed partial class RocksEngine : IDeltaEngine
     /// <exception cref="IOException">The directory is in use, belongs to another node, or cannot be read.</exception>
     public static IEngine Open(string path, RocksOptions options, EngineIdentity? identity = null)
     {
-        ArgumentNullException.ThrowIfNull(options);
         options.Validate();
         RocksLibrary.EnsureLoaded();
         RocksDirectory.Prepare(path);

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Reflection;
 using Kvorum.Kv;
 using Kvorum.Kv.Tests;
 using Kvorum.Node;
@@ -436,16 +435,6 @@ public sealed class FileTransferTests : IDisposable
         File.WriteAllText(Path.Combine(_directory.Path, "OPTIONS-1000001.dbtmp"), "");
 
         Assert.Equal(0x0002_000B_0002_0001UL, FileFormat.Of(_directory.Path));
-    }
-
-    [Fact]
-    public void A_nodes_engine_forwards_every_member_that_has_a_default()
-    {
-        Type[] contracts = [typeof(IEngine), typeof(IDeltaEngine)];
-        IEnumerable<MethodInfo> targets =
-            contracts.SelectMany(contract => typeof(ReplaceableEngine).GetInterfaceMap(contract).TargetMethods);
-
-        Assert.Empty(targets.Where(method => method.DeclaringType != typeof(ReplaceableEngine)).ToArray());
     }
 
     private static TestMachine With(string value, TestMachine test)

@@ -17,7 +17,7 @@ internal interface IDeltaEngine : IEngine
     /// many bytes of the list. A higher value stores complete copies more often, which makes reads faster but uses more
     /// space.
     /// </summary>
-    int ListBytesPerDelta => ListBytesPerDeltaDefault;
+    int ListBytesPerDelta { get; }
 
     /// <summary>
     /// Stages a new version of a key as a delta against its latest row; see <see cref="IEngine.Put"/>.

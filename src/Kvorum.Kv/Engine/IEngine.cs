@@ -36,10 +36,10 @@ internal interface IEngine : IDisposable
     /// The part of <see cref="BytesUsed"/> that holds data and history, excluding space that is waiting to be
     /// reclaimed. Thread-safe.
     /// </summary>
-    long DataBytes => BytesUsed;
+    long DataBytes { get; }
 
     /// <summary>The part of <see cref="DataBytes"/> that compaction can free; 0 if unknown. Thread-safe.</summary>
-    long HistoryBytes => 0;
+    long HistoryBytes { get; }
 
     /// <summary>
     /// Returns the revision to compact to in order to free <c>bytes</c> bytes. If the history is smaller than that,
@@ -47,36 +47,30 @@ internal interface IEngine : IDisposable
     /// compacted but not yet removed count towards the freed bytes. One call examines a limited number of rows, so the
     /// compaction may free less than requested.
     /// </summary>
-    long FindCompaction(long bytes) => 0;
+    long FindCompaction(long bytes);
 
     /// <summary>
     /// Returns a revision, up to <paramref name="revisionMax"/>, at which a compaction keeps <paramref name="bytes"/>
     /// of history, and as little more as whole revisions allow. One call examines a limited number of rows. If they do
     /// not suffice, it returns null, and the next call continues the search.
     /// </summary>
-    long? FindCompactionKeeping(long bytes, long revisionMax) => 0;
+    long? FindCompactionKeeping(long bytes, long revisionMax);
 
     /// <summary>
     /// Asks the next maintenance to return the disk space of dropped rows, even if space is not short. Thread-safe.
     /// </summary>
-    void RequestShrink()
-    {
-    }
+    void RequestShrink();
 
     /// <summary>
     /// Sets the value of <see cref="BytesUsed"/> above which maintenance reclaims unused space more aggressively.
     /// Thread-safe.
     /// </summary>
-    void LimitWaste(long bytesUsed)
-    {
-    }
+    void LimitWaste(long bytesUsed);
 
     /// <summary>
     /// Allows the engine to use the storage formats of a <see cref="ClusterVersion"/>, from the next write on.
     /// </summary>
-    void UseClusterVersion(int version)
-    {
-    }
+    void UseClusterVersion(int version);
 
     /// <summary>
     /// Gets the newest row of a key, including staged changes. Returns false if the key does not exist or is deleted.
@@ -113,31 +107,25 @@ internal interface IEngine : IDisposable
     /// Registers a callback that is invoked, on any thread, when a read through a view detects corruption. The callback
     /// is needed because the exception reaches only the code that was reading, and would not stop the node.
     /// </summary>
-    void TellOfDamage(Action<EngineCorruptException> tell)
-    {
-    }
+    void TellOfDamage(Action<EngineCorruptException> tell);
 
     /// <summary>Ensures that the disk has enough free space. Thread-safe.</summary>
     /// <exception cref="System.IO.IOException">
     /// The free space is less than the engine's next files may need. The HResult is ENOSPC.
     /// </exception>
-    void DemandRoom()
-    {
-    }
+    void DemandRoom();
 
     /// <summary>
     /// Throws unless the disk has the free space that <see cref="Flush"/> would need now. This is a weaker check than
     /// <see cref="DemandRoom"/>.
     /// </summary>
-    void DemandRoomToFlush()
-    {
-    }
+    void DemandRoomToFlush();
 
     /// <summary>
     /// Returns the free disk space beyond what the engine needs to store, delete and reclaim its present data, in
     /// bytes. It is negative if the engine lacks space, and <see cref="long.MaxValue"/> if it needs none. Thread-safe.
     /// </summary>
-    long MeasureSpareDisk() => long.MaxValue;
+    long MeasureSpareDisk();
 
     /// <summary>Atomically makes all staged changes visible to new views, together with their log index.</summary>
     void Publish(LogIndex applied, long revision);
@@ -167,9 +155,7 @@ internal interface IEngine : IDisposable
     /// Frees the memory of the published rows early, before <see cref="Clear"/> and a snapshot load. Views opened
     /// between this call and the next publish must not be read. Views that are already open remain valid.
     /// </summary>
-    void Discard()
-    {
-    }
+    void Discard();
 
     /// <summary>
     /// Loads one row of a snapshot. Rows, including tombstones, arrive sorted by key and then revision, which makes
@@ -184,24 +170,18 @@ internal interface IEngine : IDisposable
     /// Whether the engine persists its rows across restarts. If so, it also persists records (sessions, leases and
     /// other metadata), which must be consistent with the rows. An in-memory engine ignores the record methods.
     /// </summary>
-    bool KeepsRecords => false;
+    bool KeepsRecords { get; }
 
     /// <summary>Stages a metadata record, replacing any with the same id.</summary>
-    void PutRecord(RecordTable table, ReadOnlySpan<byte> id, ReadOnlySpan<byte> content)
-    {
-    }
+    void PutRecord(RecordTable table, ReadOnlySpan<byte> id, ReadOnlySpan<byte> content);
 
     /// <summary>Stages the deletion of a record, if it exists.</summary>
-    void DeleteRecord(RecordTable table, ReadOnlySpan<byte> id)
-    {
-    }
+    void DeleteRecord(RecordTable table, ReadOnlySpan<byte> id);
 
     /// <summary>
     /// Reads the records of a table in ascending id order, including changes that are staged but not yet published.
     /// </summary>
-    void ScanRecords(RecordTable table, RecordRead read)
-    {
-    }
+    void ScanRecords(RecordTable table, RecordRead read);
 }
 
 /// <summary>The tables of metadata records. The numeric values are persisted, so add new ones at the end.</summary>

@@ -11,7 +11,7 @@ namespace Kvorum.Kv;
 /// from being reused, a view pins a <see cref="PublishedState"/>. Released memory is reused only when no state
 /// published before the release is still pinned. src/Kvorum.Kv/DESIGN.md has the rationale and measurements.
 /// </remarks>
-internal sealed class MemoryEngine : IDeltaEngine
+internal sealed class MemoryEngine : DisklessEngine, IDeltaEngine
 {
     private const long EmptyRevision = 1;
 
@@ -95,7 +95,7 @@ internal sealed class MemoryEngine : IDeltaEngine
 
     public long FindCompaction(long bytes) => Math.Min(_store.FindCompaction(bytes), Revision);
 
-    long? IEngine.FindCompactionKeeping(long bytes, long revisionMax) =>
+    public long? FindCompactionKeeping(long bytes, long revisionMax) =>
         _store.FindCompactionKeeping(bytes, Math.Min(revisionMax, Revision));
 
     public void LimitWaste(long bytesUsed) => Volatile.Write(ref _bytesGoal, bytesUsed);

@@ -6,7 +6,7 @@ namespace Kvorum.Kv.Tests;
 /// An engine too simple to be wrong: every version of every key in a sorted dictionary, views by copying. What other
 /// engines are compared with.
 /// </summary>
-internal sealed class OracleEngine : IEngine
+internal sealed class OracleEngine : DisklessEngine, IEngine
 {
     private readonly SortedDictionary<byte[], List<Version>> _staged = new(ByteOrder.Instance);
     private long _stagedCompacted;
@@ -20,6 +20,22 @@ internal sealed class OracleEngine : IEngine
     public long KeyCount { get; private set; }
 
     public long BytesUsed => _staged.Sum(key => key.Key.Length + key.Value.Sum(version => version.Value.Length));
+
+    public long DataBytes => BytesUsed;
+
+    public long HistoryBytes => 0;
+
+    public long FindCompaction(long bytes) => 0;
+
+    public long? FindCompactionKeeping(long bytes, long revisionMax) => 0;
+
+    public void LimitWaste(long bytesUsed)
+    {
+    }
+
+    public void Discard()
+    {
+    }
 
     public bool TryGetNewest(ReadOnlySpan<byte> key, out Row row)
     {
