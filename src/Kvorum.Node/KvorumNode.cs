@@ -438,6 +438,11 @@ internal sealed partial class KvorumNode : INode, IAsyncDisposable
         }
         finally
         {
+            if (_recovery.Machine.Engine is IFileEngine { HasOpenFiles: true })
+            {
+                Log.EngineStaysOpen(_logger);
+            }
+
             _status.Stop(_failure?.Message);
             _events?.Stopped(_failure?.Message);
             EndStopped();

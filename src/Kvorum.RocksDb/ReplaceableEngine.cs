@@ -9,11 +9,8 @@ namespace Kvorum.RocksDb;
 /// </summary>
 internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 {
-    /// <summary>
-    /// How long to wait for open views to close when the engine is disposed, or before the database is replaced with
-    /// files received from a peer. No new view opens during the wait.
-    /// </summary>
-    private static readonly TimeSpan ViewWaitMax = TimeSpan.FromSeconds(1);
+    /// <summary>How long disposal waits for another thread that has begun to close the database.</summary>
+    private static readonly TimeSpan CloseWaitMax = TimeSpan.FromMinutes(1);
 
     /// <summary>Held while the database is being replaced with files received from a peer.</summary>
     private readonly Lock _switching = new();
@@ -51,6 +48,14 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
             throw;
         }
     }
+
+    /// <summary>
+    /// How long to wait for open views to close when the engine is disposed, or before the database is replaced with
+    /// files received from a peer. No new view opens during the wait.
+    /// </summary>
+    public TimeSpan ViewWaitMax { get; init; } = TimeSpan.FromSeconds(1);
+
+    public bool HasOpenFiles => !_engine.Newest.Database.Closed.IsCompleted;
 
     public ulong FileFormat => _needsRows ? 0 : _format;
 
@@ -226,9 +231,9 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     {
         var database = _engine.Newest.Database;
         _engine.Dispose();
-        if (SpinWait.SpinUntil(() => database.Holders == 0, ViewWaitMax))
+        if (!database.Closed.Wait(ViewWaitMax) && database.Holders == 0)
         {
-            SpinWait.SpinUntil(() => database.IsClosed);
+            database.Closed.Wait(CloseWaitMax);
         }
     }
 
@@ -238,7 +243,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
         _engine.Dispose();
 
         // Wait until the database has closed. A concurrent OpenView call may briefly hold the last reference to it.
-        SpinWait.SpinUntil(() => database.IsClosed);
+        database.Closed.Wait();
         _transfer.Switch.Commit();
         _transfer.Switch.Finish();
         _engine = _open();

@@ -14,6 +14,9 @@ internal interface IFileEngine : IEngine
     /// </summary>
     ulong FileFormat { get; }
 
+    /// <summary>Whether the database is open. A view can keep it open after the engine is disposed.</summary>
+    bool HasOpenFiles { get; }
+
     /// <summary>
     /// Writes out the database files of a durable state of the engine. That state includes at least all writes that
     /// have been published to readers.

@@ -143,6 +143,10 @@ internal static partial class Log
         + "refuse puts. Delete keys or raise --quota-backend-bytes; 'kvorum doctor' tells what else is needed.")]
     public static partial void SpaceExceeded(ILogger logger, long bytes, long bytesMax);
 
+    [LoggerMessage(1052, LogLevel.Warning,
+        "The node has stopped, but a read still uses the engine's files. They stay locked until that read ends.")]
+    public static partial void EngineStaysOpen(ILogger logger);
+
     [LoggerMessage(1300, LogLevel.Information,
         "Dropping history before revision {Revision}: this node's {Resource} has room for {BytesMax} bytes of data. "
         + "This repeats as needed and is logged at most every 10 minutes.")]

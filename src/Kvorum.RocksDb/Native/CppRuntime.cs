@@ -23,6 +23,7 @@ internal static unsafe class CppRuntime
         {
             fixed (byte* name = "libstdc++.so.6\0"u8)
             {
+                // With NoLoad, null means that the process has not loaded the library, so there is nothing to share.
                 _ = ((delegate* unmanaged<byte*, int, nint>)open)(name, Lazy | NoLoad | Global);
             }
         }

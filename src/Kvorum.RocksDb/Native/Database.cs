@@ -15,8 +15,8 @@ internal sealed unsafe class Database
     private readonly NativeOptions _options;
     private readonly nint _writeOptions;
     private readonly nint _flushOptions;
+    private readonly TaskCompletionSource _closed = new();
     private int _holders = 1;
-    private volatile bool _isClosed;
     private long _backgroundErrors;
 
     public Database(string path, RocksOptions options)
@@ -75,8 +75,8 @@ internal sealed unsafe class Database
 
     public int Holders => Volatile.Read(ref _holders);
 
-    /// <summary>Whether the database is closed, so that RocksDB no longer accesses the directory.</summary>
-    public bool IsClosed => _isClosed;
+    /// <summary>Completes when the database is closed, so that RocksDB no longer accesses the directory.</summary>
+    public Task Closed => _closed.Task;
 
     public void AddReference() => Interlocked.Increment(ref _holders);
 
@@ -91,7 +91,7 @@ internal sealed unsafe class Database
         Native.rocksdb_flushoptions_destroy(_flushOptions);
         Native.rocksdb_writeoptions_destroy(_writeOptions);
         Native.rocksdb_close(Handle);
-        _isClosed = true;
+        _closed.TrySetResult();
         _options.Free();
     }
 
