@@ -4,16 +4,8 @@ namespace Kvorum.Kv;
 /// A change to the store, as recorded in the Raft log. Its outcome is decided when it is applied, and is identical on
 /// every replica.
 /// </summary>
-public abstract record Command
+public closed record Command
 {
-    /// <summary>
-    /// Prevents other assemblies from defining commands, because every replica must know each command's kind, encoding
-    /// and effect.
-    /// </summary>
-    private protected Command()
-    {
-    }
-
     internal abstract CommandKind Kind { get; }
 
     /// <summary>

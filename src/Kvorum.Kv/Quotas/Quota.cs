@@ -1,14 +1,10 @@
 namespace Kvorum.Kv;
 
 /// <summary>Limits on a prefix or a user. A null limit is no limit, and 0 allows nothing.</summary>
-internal abstract record Quota
+internal closed record Quota
 {
     /// <summary>The maximum number of prefix and user quotas together.</summary>
     public const int CountMax = 10_000;
-
-    private protected Quota()
-    {
-    }
 
     /// <summary>Whether any limit is set. Setting a quota that has no limits removes the existing quota.</summary>
     public bool HasLimit => Array.Exists(Limits, static limit => limit is not null);

@@ -5,7 +5,7 @@ namespace Kvorum.Raft;
 /// <param name="From">The sender.</param>
 /// <param name="To">The receiver.</param>
 /// <param name="Term">The sender's term, or the term it would campaign in for a pre-vote.</param>
-public abstract record Message(GroupId Group, NodeId From, NodeId To, Term Term)
+public closed record Message(GroupId Group, NodeId From, NodeId To, Term Term)
 {
     /// <summary>
     /// Whether <see cref="Term"/> is only a proposed term, which the receiver must not adopt (pre-vote, thesis §9.6).

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Diagnostics;
 
 namespace Kvorum.Raft;
 
@@ -82,7 +81,6 @@ public static partial class MessageCodec
         AdminReply => MessageKind.AdminReply,
         MendRequest => MessageKind.MendRequest,
         MendReply => MessageKind.MendReply,
-        _ => throw new UnreachableException($"No kind for {message.GetType().Name}."),
     };
 
     private static int BodySize(Message message) => message switch
@@ -107,7 +105,6 @@ public static partial class MessageCodec
         AdminReply reply => 8 + 1 + EntryIdBytes + 2 + WireText.Bytes(reply.Reason),
         MendRequest => EntryIdBytes + 8,
         MendReply reply => 1 + EntryIdBytes + EntryIdBytes + 4 + SizeOf(reply.Entries.Span),
-        _ => throw new UnreachableException($"No size for {message.GetType().Name}."),
     };
 
     private static int SizeOf(ReadOnlySpan<LogEntry> entries)

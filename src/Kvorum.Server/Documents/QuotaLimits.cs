@@ -22,7 +22,6 @@ internal static class QuotaLimits
             (Leases, user.LeasesMax), (Watchers, user.WatchersMax), (RequestsPerSecond, user.RequestsPerSecondMax),
             (Work, user.WorkMax),
         ],
-        _ => throw new System.Diagnostics.UnreachableException(),
     };
 
     /// <summary>Writes the limits that are set, in the same format as the request that sets them.</summary>

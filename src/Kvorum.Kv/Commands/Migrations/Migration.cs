@@ -80,12 +80,8 @@ internal sealed record Migration(ulong Source, MigrationPhase Phase, long Revisi
 /// A step of a <see cref="Migration"/>. It is safe to repeat, and needs <see cref="ClusterVersion.Migration"/>. A step
 /// that is not allowed in the current state fails with <see cref="CommandStatus.MigrationRefused"/>.
 /// </summary>
-internal abstract record MigrationCommand : Command
+internal closed record MigrationCommand : Command
 {
-    private protected MigrationCommand()
-    {
-    }
-
     /// <summary>Whether the command is valid, so that decoding accepts its encoded form.</summary>
     internal abstract bool IsWellFormed { get; }
 
