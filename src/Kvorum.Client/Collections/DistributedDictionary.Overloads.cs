@@ -11,17 +11,17 @@ public sealed partial class DistributedDictionary<TValue>
     public static Task<DistributedDictionary<TValue>> OpenAsync(
         KvorumClient client, string name, IValueSerializer<TValue> serializer,
         in CancellationToken cancellationToken) =>
-        OpenAsync(client, name, serializer, cancellationToken: cancellationToken);
+        OpenAsync(client, name, serializer, refresh: default, cancellationToken);
 
     /// <inheritdoc cref="OpenAsync(KvorumClient, string, RefreshPolicy, CancellationToken)"/>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
     public static Task<DistributedDictionary<TValue>> OpenAsync(
         KvorumClient client, string name, in CancellationToken cancellationToken) =>
-        OpenAsync(client, name, cancellationToken: cancellationToken);
+        OpenAsync(client, name, refresh: default, cancellationToken);
 
     /// <inheritdoc cref="OpenAsync(KvorumClient, string, JsonTypeInfo{TValue}, RefreshPolicy, CancellationToken)"/>
     public static Task<DistributedDictionary<TValue>> OpenAsync(
         KvorumClient client, string name, JsonTypeInfo<TValue> type, in CancellationToken cancellationToken) =>
-        OpenAsync(client, name, type, cancellationToken: cancellationToken);
+        OpenAsync(client, name, type, refresh: default, cancellationToken);
 }
