@@ -11,19 +11,8 @@ internal interface INode : IServerKvorum
     /// </summary>
     AuthState Auth { get; }
 
-    /// <summary>
-    /// Whether the log is empty and no leader has contacted this node. Either the cluster is new, or this node has lost
-    /// its data. A caller that also needs <c>IsAuthKnown</c> must read this property first.
-    /// </summary>
-    bool IsBlank { get; }
-
-    /// <summary>
-    /// Whether the node has restarted and its state may still be older than a state that it served before the restart.
-    /// While this is true, local reads wait, and <c>CaptureAsync</c> waits or fails. The node can catch up without a
-    /// leader if it was shut down cleanly or had lost its quorum. Views, hashes and watchers do not wait for it to
-    /// catch up, so perform a read before using them.
-    /// </summary>
-    bool IsOutdated { get; }
+    /// <summary>How far the node has started. Read it before <see cref="Auth"/>, which may be out of date.</summary>
+    StartState StartState { get; }
 
     /// <summary>
     /// The auth state that results from <see cref="Auth"/> and the changes that were in the log but not yet applied at

@@ -10,15 +10,9 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed partial class KvorumNode
 {
-    private readonly AuthProgress _auth;
-
     public AuthState Auth => _recovery.Machine.Auth;
 
-    public bool IsAuthKnown => _auth.IsKnown;
-
-    public bool IsBlank => _auth.IsBlank;
-
-    public AuthState? LoggedAuth => _auth.Logged;
+    public AuthState? LoggedAuth => _start.LoggedAuth;
 
     private bool SupportsAuth => _recovery.Machine.ClusterVersion >= ClusterVersion.Authentication;
 

@@ -80,13 +80,13 @@ internal sealed partial class KvorumNode
     public async Task<NodeCapture> CaptureAsync(CancellationToken cancel)
     {
         var running = _parts.Running ?? throw new NoLeaderException(); // The log is being repaired.
-        if (IsOutdated && !_restart.NeedsReadIndex)
+        if (IsOutdated && !_start.LacksDataTarget)
         {
             // Wait for the log replay after a restart, which needs no leader.
             await WaitUntilCurrentAsync(ReplayWaitMax, cancel).ConfigureAwait(false);
         }
 
-        if (!IsAuthKnown || IsOutdated)
+        if (StartState is { IsAuthKnown: false } or { Data: LocalData.Outdated })
         {
             // A backup of this state could lack keys, or the permissions that protect them.
             throw new NoLeaderException();

@@ -10,16 +10,18 @@ internal sealed partial class KvorumNode
     /// </summary>
     private static readonly TimeSpan ReplayWaitMax = TimeSpan.FromSeconds(30);
 
-    private readonly RestartProgress _restart = new();
+    private readonly StartProgress _start;
 
-    public bool IsOutdated => _restart.IsOutdated;
+    public StartState StartState => _start.Current;
 
-    /// <summary>Waits until the node is not <see cref="IsOutdated"/>.</summary>
+    private bool IsOutdated => StartState.Data is LocalData.Outdated;
+
+    /// <summary>Waits until the data is not <see cref="LocalData.Outdated"/>.</summary>
     /// <exception cref="NoLeaderException">The node is still outdated after the timeout.</exception>
     internal async Task WaitUntilCurrentAsync(TimeSpan timeout, CancellationToken cancel)
     {
         var limit = TimeSpan.FromTicks(Math.Clamp(timeout.Ticks, 0, TimeSpan.TicksPerDay));
-        await _restart.Reached.WaitAsync(limit, _time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _start.UpToDate.WaitAsync(limit, _time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancel.ThrowIfCancellationRequested();
         if (IsOutdated)
         {

@@ -75,7 +75,7 @@ internal sealed partial class KvorumNode
             IsCorrupt = () => recovery.Machine.IsCorrupt,
             ResponseBytesMax = options.Memory.ResponseBytes,
         };
-        _auth = new AuthProgress(recovery.Machine);
+        _start = new StartProgress(recovery.Machine, options.HeartbeatTicks);
         MemoryArbiter = new MemoryArbiter(options, recovery.Machine);
         recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
         _raftOptions = options.ToRaft(NodeRecovery.Group, seed);
@@ -101,7 +101,8 @@ internal sealed partial class KvorumNode
         _fence = new VersionFence(options, recovery, transport, logger);
         _detector = new ImpairmentDetector(options, logger);
         _fitness = new PeerFitnessTable(time, options);
-        _status = new StatusPublisher(options, _ledger, _fence, _fitness, recovery, _space, _detector, MemoryArbiter);
+        _status = new StatusPublisher(
+            options, _ledger, _fence, _fitness, recovery, _space, _detector, MemoryArbiter, _start);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker runs its callback whenever it is woken. Guarded wraps the callback so that any exception from it
@@ -142,7 +143,7 @@ internal sealed partial class KvorumNode
         }
         else
         {
-            _auth.Inspect(_recovery.Broken, isIncomplete: !_recovery.Directory.Identity.MayVote);
+            _start.Begin(_recovery.Broken, isIncomplete: !_recovery.Directory.Identity.MayVote);
             var repair = new PeerLogRepair(
                 _recovery, _options, _inbox, _transport, _ledger, _proposals, _reads, _admin, _clock, _logger);
             _parts.BeginRepair(repair);
@@ -169,13 +170,9 @@ internal sealed partial class KvorumNode
         var now = _parts.Repair?.Now ?? 0;
         var applied = machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start;
         var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
-        _auth.Inspect(state, IsIncomplete(raft));
-        _restart.OnApplied(RevisionJump.IsPending(machine) ? default : applied.Index);
-        if ((raft.LastEntry.Term == NodeRecovery.InitialTerm ? applied : shown) is { } target)
-        {
-            _restart.OnTarget(target.Index);
-        }
-
+        var served = raft.LastEntry.Term == NodeRecovery.InitialTerm ? applied : shown;
+        _start.Begin(
+            state, IsIncomplete(raft), RevisionJump.IsPending(machine) ? default : applied.Index, served?.Index);
         _checkpoints.Begin(now, raft.LastEntry.Index.Value);
         FollowLeases(); // Restart all lease TTLs: this node applied no renewals during any log repair.
         var compactor = new LogCompactor(
@@ -236,8 +233,7 @@ internal sealed partial class KvorumNode
     {
         Readable = _readable,
         Receiver = _recovery.Receiver,
-        Auth = _auth,
-        Restart = _restart,
+        Start = _start,
         AppliedFile = appliedFile,
         Options = _options,
         Marks = Marks,

@@ -56,7 +56,8 @@ public sealed class AuthCatchUpTests
             await leader.ChangeMembersAsync(change, false, TestCluster.Patience, TestContext.Current.CancellationToken);
         }
 
-        await TestCluster.UntilAsync("the rules", () => cluster[node] is { IsAuthKnown: true, Auth.IsEnabled: true });
+        await TestCluster.UntilAsync(
+            "the rules", () => cluster[node] is { StartState.IsAuthKnown: true, Auth.IsEnabled: true });
         Assert.Equal(fromSnapshot, cluster[node].Metrics.SnapshotsInstalled > 0);
         Assert.NotEmpty(observer.WasKnown);
         Assert.DoesNotContain(true, observer.WasKnown);
@@ -80,7 +81,7 @@ public sealed class AuthCatchUpTests
         }
 
         cluster.Start(3);
-        Assert.True(cluster[3].IsAuthKnown);
+        Assert.True(cluster[3].StartState.IsAuthKnown);
         using var capture = await cluster[3].CaptureAsync(TestContext.Current.CancellationToken);
     }
 
@@ -127,7 +128,7 @@ public sealed class AuthCatchUpTests
         private void Look(bool hasKeys)
         {
             var node = Node.Task.Result;
-            var isKnown = node.IsAuthKnown;
+            var isKnown = node.StartState.IsAuthKnown;
             if ((hasKeys || node.Revision > 1) && !node.Auth.IsEnabled)
             {
                 WasKnown.Add(isKnown);

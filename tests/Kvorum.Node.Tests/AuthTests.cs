@@ -40,14 +40,14 @@ public sealed class AuthTests
         await cluster.StopAsync(1);
         File.Delete(Path.Combine(cluster.PathOf(1), AppliedFile.Name)); // As after a crash.
         cluster.Start(1);
-        Assert.Equal((hasSnapshot, hasSnapshot), (cluster[1].IsAuthKnown, cluster[1].Auth.IsEnabled));
+        Assert.Equal((hasSnapshot, hasSnapshot), (cluster[1].StartState.IsAuthKnown, cluster[1].Auth.IsEnabled));
         if (!hasSnapshot)
         {
             await Assert.ThrowsAsync<NoLeaderException>(() => cluster[1].CaptureAsync(Cancel));
         }
 
         cluster.Start(2);
-        await TestCluster.UntilAsync("known permissions", () => cluster[1].IsAuthKnown);
+        await TestCluster.UntilAsync("known permissions", () => cluster[1].StartState.IsAuthKnown);
         Assert.True(cluster[1].Auth.IsEnabled);
     }
 

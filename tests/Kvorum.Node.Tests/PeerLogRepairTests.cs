@@ -41,9 +41,10 @@ public sealed class PeerLogRepairTests
         await StopAllAsync(cluster);
         Rot(cluster, 1, "value 20");
         cluster.Start(1);
-        Assert.Equal((true, !isProtected), (cluster[1].Status.Mending is not null, cluster[1].IsAuthKnown));
+        Assert.Equal(
+            (true, !isProtected), (cluster[1].Status.Mending is not null, cluster[1].StartState.IsAuthKnown));
         cluster.Start(2);
-        await TestCluster.UntilAsync("known permissions", () => cluster[1].IsAuthKnown);
+        await TestCluster.UntilAsync("known permissions", () => cluster[1].StartState.IsAuthKnown);
         Assert.Equal(isProtected, cluster[1].Auth.IsEnabled);
     }
 

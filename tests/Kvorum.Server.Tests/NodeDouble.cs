@@ -11,11 +11,7 @@ internal abstract class NodeDouble
 {
     public AuthState Auth { get; protected set; } = AuthState.Empty;
 
-    public bool IsAuthKnown { get; } = true;
-
-    public bool IsBlank { get; }
-
-    public bool IsOutdated { get; }
+    public virtual StartState StartState => new(StartPhase.Warm, LocalData.Current, IsAuthKnown: true);
 
     public AuthState? LoggedAuth => Auth;
 

@@ -21,14 +21,6 @@ internal interface IServerKvorum : IKvorum
     long Revision { get; }
 
     /// <summary>
-    /// Whether <c>INode.Auth</c> is recent enough to be trusted. It is false in two cases: after a start, while the
-    /// log holds unapplied entries that restrict access; and while a new or lagging node catches up with the first
-    /// leader that contacts it. In both cases it can become true only once there is a leader. Read this property before
-    /// reading <see cref="INode.Auth"/>.
-    /// </summary>
-    bool IsAuthKnown { get; }
-
-    /// <summary>
     /// Captures this node's applied state for a backup. Dispose the capture promptly, because the engine cannot free
     /// memory while it exists.
     /// </summary>
@@ -38,7 +30,7 @@ internal interface IServerKvorum : IKvorum
     /// </remarks>
     /// <exception cref="ReadTimeoutException">No quorum confirmed the state in time.</exception>
     /// <exception cref="NoLeaderException">
-    /// The log is being repaired, <see cref="IsAuthKnown"/> is false, or <see cref="INode.IsOutdated"/> is true.
+    /// The log is being repaired, or <see cref="INode.StartState"/> shows outdated data or unknown permissions.
     /// </exception>
     /// <exception cref="MigratingException">A migration is not finished.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>

@@ -36,16 +36,8 @@ internal sealed record NodeStatus
     /// <summary>The leader's id; null while no leader is known.</summary>
     public required ulong? Leader { get; init; }
 
-    /// <summary>Whether this node has known a leader at any time since it started.</summary>
-    internal bool HasHadLeader { get; init; }
-
-    /// <summary>Whether this node has led, or has applied a leader's read index, since it started.</summary>
-    internal bool IsWarm { get; init; }
-
-    /// <summary>
-    /// Whether a leader has sent this node more than heartbeats since it started, so that it can tell how far it lags.
-    /// </summary>
-    internal bool KnowsLeaderCommit { get; init; }
+    /// <summary>The node's own phase as of this status: one of the first four.</summary>
+    internal StartPhase Phase { get; init; }
 
     public required ulong CommitIndex { get; init; }
 

@@ -84,9 +84,7 @@ internal sealed class Applier
 
     public required FileReceiver Receiver { get; init; }
 
-    public required AuthProgress Auth { get; init; }
-
-    public required RestartProgress Restart { get; init; }
+    public required StartProgress Start { get; init; }
 
     public required AppliedFile AppliedFile { get; init; }
 
@@ -140,7 +138,7 @@ internal sealed class Applier
     /// <returns>False if there is nothing to save.</returns>
     public bool SaveApplied(EntryId logEnd)
     {
-        var isKnown = !Restart.IsOutdated && _lastApplied.Term != NodeRecovery.InitialTerm;
+        var isKnown = Start.Current.Data is not LocalData.Outdated && _lastApplied.Term != NodeRecovery.InitialTerm;
         if (isKnown)
         {
             AppliedFile.Save(_lastApplied, logEnd);
@@ -356,7 +354,7 @@ internal sealed class Applier
     {
         AppliedFile.BeforeApplying(span[^1].Index);
         var start = _time.GetTimestamp();
-        var isReplay = Restart.IsOutdated;
+        var isReplay = Start.Current.Data is LocalData.Outdated;
         var resultBytes = 0L;
         var entryBytes = 0L;
         var hasRenewal = false;
@@ -482,9 +480,8 @@ internal sealed class Applier
 
     private void Report()
     {
-        Auth.OnApplied(_lastApplied);
         _watches.FollowRestore(_machine.Migration);
-        Restart.OnApplied(RevisionJump.IsPending(_machine) ? default : _lastApplied.Index);
+        Start.OnApplied(_lastApplied, RevisionJump.IsPending(_machine) ? default : _lastApplied.Index);
         lock (_lock)
         {
             _stateHash = (_machine.Applied, _machine.StateHash, _machine.SessionCount);

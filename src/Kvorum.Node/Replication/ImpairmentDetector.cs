@@ -30,7 +30,6 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
     private long _patienceTicks;
     private Impairment _logged;
     private LogIndex _leaderCommit;
-    private bool _knowsLeaderCommit;
     private long _now;
     private long _since;
     private long _largeEntryAt = long.MinValue / 2;
@@ -55,6 +54,9 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
         : Math.Max(TimeSpan.FromSeconds(5).Ticks / options.TickInterval.Ticks, 5L * options.ElectionTicks);
 
     public Impairment Impairment => _impairment;
+
+    /// <summary>Whether a leader has sent more than heartbeats. Only the replica's thread may read it.</summary>
+    public bool KnowsLeaderCommit { get; private set; }
 
     /// <inheritdoc cref="NodeStatus.IsRefusing"/>
     public bool IsRefusing => _isRefusing;
@@ -97,7 +99,7 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
             InstallSnapshot install => install.Snapshot.LastIncluded.Index,
             _ => LogIndex.Zero,
         });
-        _knowsLeaderCommit |= message is AppendEntries or ReadIndexReply { Accepted: true } or InstallSnapshot;
+        KnowsLeaderCommit |= message is AppendEntries or ReadIndexReply { Accepted: true } or InstallSnapshot;
         foreach (ref readonly var entry in message is AppendEntries sent ? sent.Entries.Span : default)
         {
             _largeEntryAt = entry.Payload.Length >= LinkWindow.BytesMin ? _now : _largeEntryAt;
@@ -142,7 +144,6 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
         Impairment = _impairment,
         ImpairmentAge = _impairment is Impairment.None ? TimeSpan.Zero : TimeOf(_now - _since),
         IsRefusing = _isRefusing,
-        KnowsLeaderCommit = _knowsLeaderCommit,
         SyncAge = TimeOf(_syncTicks),
         ApplyAge = TimeOf(_applyTicks),
         BehindAge = TimeOf(_behindTicks),

@@ -110,6 +110,8 @@ internal sealed class Replica
     /// <summary>The node's logical time: the ticks since startup. Thread-safe.</summary>
     public long Now => Volatile.Read(ref _now);
 
+    private StartProgress Start => _state.Applier.Start;
+
     private bool MayRefuse => _log.Space.IsFull || _log.Space.IsMajorityFull;
 
     /// <summary>Runs one iteration of the loop. Returns whether the caller should publish a new status.</summary>
@@ -121,7 +123,7 @@ internal sealed class Replica
         var role = _raft.Role;
         var leader = _raft.Leader;
 
-        _options.Sizing?.Follow(_options, _state.Machine, _raft, _diagnostics.Status.Current.IsWarm);
+        _options.Sizing?.Follow(_options, _state.Machine, _raft, Start.Current.Phase is StartPhase.Warm);
         UpdateCommitInterest();
         ProcessInputs(); // Inputs precede ticks, so that after a pause a queued heartbeat prevents an election.
         ProcessTicks(ticks);
@@ -232,7 +234,7 @@ internal sealed class Replica
         if (input is Receive { Message: var message })
         {
             _roundTrips?.OnReceived(message);
-            _state.Applier.Auth.OnReceived(message, _raft);
+            Start.OnReceived(message, _raft);
             _peers.Ledger.Promises.Record(message, _raft);
             if (message is RequestVote { Candidate.PeerUrl: var url })
             {
@@ -270,7 +272,7 @@ internal sealed class Replica
         _peers.Ledger.HasLeader = _raft.Leader is not null;
         if (_raft.Role is Role.Leader)
         {
-            _state.Applier.Auth.OnLeading(_raft.Term);
+            Start.OnLeading(_raft.Term);
         }
 
         if (_peers.Ledger.Awaited.Count > 0 && _raft.LastEntry.Term != NodeRecovery.InitialTerm)
@@ -307,10 +309,9 @@ internal sealed class Replica
         TimeLeases();
         _maintenance.OnTick(_now, _raft);
         _restore.OnTick(_now, _raft);
-        if (_diagnostics.Status.WarmUp.Tick(_now, _raft.Leader is not null)
+        if (Start.Tick(_now, _raft.Leader is not null)
             || (_roundTrips is not null && _raft.Role is Role.Leader && _roundTrips.IsProbeDue(_now))
-            || (_state.Applier.Restart.NeedsReadIndex && _raft.Leader is not null
-                && _now % _options.HeartbeatTicks == 0))
+            || (Start.LacksDataTarget && _raft.Leader is not null && _now % _options.HeartbeatTicks == 0))
         {
             Step(_requests.Reads.Probe());
         }
@@ -519,7 +520,7 @@ internal sealed class Replica
         var effects = _raft.Step(input);
         if (_raft.Role is Role.Leader && _raft.CommitIndex > commit)
         {
-            _state.Applier.Restart.OnTarget(_raft.CommitIndex);
+            Start.OnCommitted(_raft.CommitIndex);
         }
 
         return effects;
@@ -529,8 +530,7 @@ internal sealed class Replica
     {
         if (outcome.Accepted)
         {
-            _state.Applier.Restart.OnTarget(outcome.Index);
-            _diagnostics.Status.WarmUp.OnReadIndex(outcome.Index);
+            Start.OnReadIndex(outcome.Index);
         }
 
         _requests.Reads.OnOutcome(outcome);

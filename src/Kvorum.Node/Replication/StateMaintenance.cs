@@ -61,7 +61,7 @@ internal sealed class StateMaintenance(
         var applier = state.Applier;
         var last = raft.LastEntry;
         var isFollowing = raft.Leader is not null && raft.Role is not Role.Leader;
-        if (isFollowing || raft.AppliedIndex < raft.CommitIndex || applier.Restart.IsOutdated
+        if (isFollowing || raft.AppliedIndex < raft.CommitIndex || applier.Start.Current.Data is LocalData.Outdated
             || _saved == (raft.AppliedIndex, last)
             || (now - _leaderSeenAt < 2 * options.ElectionTicks && diagnostics.Status.Current.IsMajorityConnected))
         {

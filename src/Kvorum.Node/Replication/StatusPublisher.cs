@@ -16,6 +16,7 @@ internal sealed class StatusPublisher
     private readonly LogSpace _space;
     private readonly ImpairmentDetector _detector;
     private readonly MemoryArbiter _memory;
+    private readonly StartProgress _start;
     private ulong[] _connected = []; // Copy-on-write, so readers need no lock.
     private readonly List<(Func<NodeStatus, bool> Condition, TaskCompletionSource Done)> _waiters = [];
     private Membership? _membership;
@@ -25,7 +26,7 @@ internal sealed class StatusPublisher
 
     public StatusPublisher(
         NodeOptions options, PeerIncarnationStore ledger, VersionFence fence, PeerFitnessTable fitness,
-        NodeRecovery recovery, LogSpace space, ImpairmentDetector detector, MemoryArbiter memory)
+        NodeRecovery recovery, LogSpace space, ImpairmentDetector detector, MemoryArbiter memory, StartProgress start)
     {
         _options = options;
         _ledger = ledger;
@@ -35,13 +36,11 @@ internal sealed class StatusPublisher
         _space = space;
         _detector = detector;
         _memory = memory;
+        _start = start;
         _current = Empty();
-        WarmUp = new WarmUpProgress(options.HeartbeatTicks);
     }
 
     public NodeStatus Current => Volatile.Read(ref _current);
-
-    public WarmUpProgress WarmUp { get; }
 
     /// <summary>The value to publish in the next update. It is set on the replica's thread.</summary>
     public TimeSpan? OldestRevisionAge { private get; set; }
@@ -68,7 +67,8 @@ internal sealed class StatusPublisher
             Role = (NodeRole)raft.Role,
             Term = raft.Term.Value,
             Leader = raft.Leader?.Value,
-            HasHadLeader = Current.HasHadLeader || raft.Leader is not null,
+            Phase = _start.Advance(
+                raft.Role is Role.Leader, raft.Leader is not null, _detector.KnowsLeaderCommit, state.Index),
             CommitIndex = raft.CommitIndex.Value,
             AppliedIndex = state.Index.Value,
             LastLogIndex = raft.LastEntry.Index.Value,
@@ -109,7 +109,7 @@ internal sealed class StatusPublisher
             ClusterVersion = _recovery.Machine.ClusterVersion,
             RequiredVersion = _fence.Own.Required,
         };
-        Publish(WarmUp.Describe(_detector.Describe(status)));
+        Publish(_detector.Describe(status));
     }
 
     /// <summary>

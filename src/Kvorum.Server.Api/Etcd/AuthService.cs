@@ -16,15 +16,20 @@ internal sealed class AuthService(EtcdNode node)
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
-        GrpcMethod.Unary(Name, "AuthStatus", V3.AuthStatusRequest.Parser, StatusAsync),
-        GrpcMethod.Unary(Name, "Authenticate", V3.AuthenticateRequest.Parser, AuthenticateAsync),
-        GrpcMethod.Unary(Name, "UserAdd", V3.AuthUserAddRequest.Parser, AddUserAsync),
-        GrpcMethod.Unary(Name, "UserGet", V3.AuthUserGetRequest.Parser, GetUserAsync),
-        GrpcMethod.Unary(Name, "UserList", V3.AuthUserListRequest.Parser, ListUsersAsync),
-        GrpcMethod.Unary(Name, "UserChangePassword", V3.AuthUserChangePasswordRequest.Parser, ChangePasswordAsync),
-        GrpcMethod.Unary(Name, "RoleGet", V3.AuthRoleGetRequest.Parser, GetRoleAsync),
-        GrpcMethod.Unary(Name, "RoleList", V3.AuthRoleListRequest.Parser, ListRolesAsync),
-        GrpcMethod.Unary(Name, "AuthEnable", V3.AuthEnableRequest.Parser, EnableAsync),
+        GrpcMethod.Unary(Name, "AuthStatus", Need.Leader, V3.AuthStatusRequest.Parser, StatusAsync),
+        GrpcMethod.Unary(Name, "Authenticate", Need.Passwords, V3.AuthenticateRequest.Parser, AuthenticateAsync),
+        GrpcMethod.Unary(Name, "UserAdd", Need.Leader, V3.AuthUserAddRequest.Parser, AddUserAsync),
+        GrpcMethod.Unary(
+            Name, "UserGet", Need.Leader, V3.AuthUserGetRequest.Parser, GetUserAsync, isRepeatedByGo: true),
+        GrpcMethod.Unary(
+            Name, "UserList", Need.Leader, V3.AuthUserListRequest.Parser, ListUsersAsync, isRepeatedByGo: true),
+        GrpcMethod.Unary(
+            Name, "UserChangePassword", Need.Leader, V3.AuthUserChangePasswordRequest.Parser, ChangePasswordAsync),
+        GrpcMethod.Unary(
+            Name, "RoleGet", Need.Leader, V3.AuthRoleGetRequest.Parser, GetRoleAsync, isRepeatedByGo: true),
+        GrpcMethod.Unary(
+            Name, "RoleList", Need.Leader, V3.AuthRoleListRequest.Parser, ListRolesAsync, isRepeatedByGo: true),
+        GrpcMethod.Unary(Name, "AuthEnable", Need.Leader, V3.AuthEnableRequest.Parser, EnableAsync),
         Change("AuthDisable", V3.AuthDisableRequest.Parser, _ => new(AuthAction.Disable)),
         Change("UserDelete", V3.AuthUserDeleteRequest.Parser, r => new(AuthAction.DeleteUser) { User = r.Name }),
         Change(
@@ -51,7 +56,7 @@ internal sealed class AuthService(EtcdNode node)
 
     private GrpcMethod Change<TRequest>(string name, MessageParser<TRequest> parser, Func<TRequest, AuthChange> map)
         where TRequest : class, IMessage<TRequest> =>
-        GrpcMethod.Unary(Name, name, parser, (request, call) => ChangeAsync(map(request), call));
+        GrpcMethod.Unary(Name, name, Need.Leader, parser, (request, call) => ChangeAsync(map(request), call));
 
     /// <summary>
     /// Proposes a change of users or roles. The responses to all such changes hold only a header, so one message type

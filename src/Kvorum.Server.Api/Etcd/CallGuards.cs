@@ -65,13 +65,13 @@ internal sealed class CallGuards(ServerContext context)
     private void Tick()
     {
         var status = context.Status;
-        var detachment = context.Gate.Detachment;
+        var phase = context.Gate.StartState.Phase;
         Guard[] failed;
         lock (_lock)
         {
             _ticks++;
             _lastTickWithLeader = status.Leader is null ? _lastTickWithLeader : _ticks;
-            failed = status is { Leader: not null, IsRefusing: false } && detachment is Detachment.None
+            failed = status is { Leader: not null, IsRefusing: false } && !phase.IsDetached
                 ? []
                 : [.. _guards.Where(HasFailed)];
             if (_compactedRevision != status.CompactedRevision)
@@ -96,7 +96,7 @@ internal sealed class CallGuards(ServerContext context)
 
         bool HasFailed(Guard guard) => guard.NeedsLeader
             ? _ticks - Math.Max(_lastTickWithLeader, guard.StartTick) >= LeaderlessTimeoutsMax
-            : status.IsRefusing || IsReferred(guard, detachment);
+            : status.IsRefusing || IsReferred(guard, phase);
     }
 
     /// <summary>
@@ -104,14 +104,13 @@ internal sealed class CallGuards(ServerContext context)
     /// It first gives them time to replay its history. Once it has heard a leader it keeps them, because a watch that
     /// has no other member could only resume here, by when its revision may be compacted.
     /// </summary>
-    private bool IsReferred(Guard guard, Detachment detachment) => detachment switch
+    private bool IsReferred(Guard guard, StartPhase phase) => phase switch
     {
-        Detachment.None => false,
-        Detachment.Withdrawn => true,
-        Detachment.NoLeaderSinceStart => _ticks - guard.StartTick >= LeaderlessTimeoutsMax
-            && !context.Status.HasHadLeader
-            && guard.Call is { Referral.Method.IsWatch: true, IsGoClient: true, RequiresLeader: false },
-        _ => guard.Call.Referral is not null,
+        StartPhase.Withdrawn => true,
+        StartPhase.Paused or StartPhase.BesideRival => guard.Call.Referral is not null,
+        StartPhase.NoLeader => _ticks - guard.StartTick >= LeaderlessTimeoutsMax
+            && guard.Call is { Referral: not null, Method.IsWatch: true, IsGoClient: true, RequiresLeader: false },
+        _ => false,
     };
 
     private sealed class Guard(CallGuards owner, GrpcCall call, bool needsLeader, long startTick, Action? onCompacted)

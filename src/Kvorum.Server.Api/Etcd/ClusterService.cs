@@ -15,16 +15,17 @@ internal sealed class ClusterService(EtcdNode node)
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
-        GrpcMethod.Unary(Name, "MemberList", V3.MemberListRequest.Parser, ListAsync),
-        GrpcMethod.Unary(Name, "MemberAdd", V3.MemberAddRequest.Parser, AddAsync),
-        GrpcMethod.Unary(Name, "MemberRemove", V3.MemberRemoveRequest.Parser, RemoveAsync),
-        GrpcMethod.Unary(Name, "MemberUpdate", V3.MemberUpdateRequest.Parser, UpdateAsync),
-        GrpcMethod.Unary(Name, "MemberPromote", V3.MemberPromoteRequest.Parser, PromoteAsync),
+        GrpcMethod.Unary(
+            Name, "MemberList", Need.Nothing, V3.MemberListRequest.Parser, ListAsync, isRepeatedByGo: true),
+        GrpcMethod.Unary(Name, "MemberAdd", Need.Leader, V3.MemberAddRequest.Parser, AddAsync),
+        GrpcMethod.Unary(Name, "MemberRemove", Need.Leader, V3.MemberRemoveRequest.Parser, RemoveAsync),
+        GrpcMethod.Unary(Name, "MemberUpdate", Need.Leader, V3.MemberUpdateRequest.Parser, UpdateAsync),
+        GrpcMethod.Unary(Name, "MemberPromote", Need.Leader, V3.MemberPromoteRequest.Parser, PromoteAsync),
     ];
 
     private async ValueTask<V3.MemberListResponse> ListAsync(V3.MemberListRequest request, GrpcCall call)
     {
-        await call.ReferIfDetachedAsync(needsLeader: request.Linearizable).ConfigureAwait(false);
+        await call.WaitOrReferAsync(needsLeader: request.Linearizable).ConfigureAwait(false);
         var consistency = request.Linearizable ? Consistency.Linearizable : Consistency.Local;
         await call.CatchUpAsync(consistency).ConfigureAwait(false);
         var response = new V3.MemberListResponse { Header = node.Header(0) };

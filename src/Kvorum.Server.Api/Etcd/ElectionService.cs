@@ -15,12 +15,12 @@ internal sealed class ElectionService(EtcdNode node)
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
-        GrpcMethod.Unary(Name, "Campaign", V3.CampaignRequest.Parser, CampaignAsync, isLongRunning: true),
-        GrpcMethod.Unary(Name, "Proclaim", V3.ProclaimRequest.Parser, ProclaimAsync),
-        GrpcMethod.Unary(Name, "Leader", V3.LeaderRequest.Parser, LeaderAsync),
+        GrpcMethod.Unary(Name, "Campaign", Need.Leader, V3.CampaignRequest.Parser, CampaignAsync, isLongRunning: true),
+        GrpcMethod.Unary(Name, "Proclaim", Need.Leader, V3.ProclaimRequest.Parser, ProclaimAsync),
+        GrpcMethod.Unary(Name, "Leader", Need.Leader, V3.LeaderRequest.Parser, LeaderAsync),
         GrpcMethod.Stream<V3.LeaderRequest, V3.LeaderResponse>(
-            Name, "Observe", V3.LeaderRequest.Parser, ObserveAsync, hasOneRequest: true),
-        GrpcMethod.Unary(Name, "Resign", V3.ResignRequest.Parser, ResignAsync),
+            Name, "Observe", Need.Leader, V3.LeaderRequest.Parser, ObserveAsync, hasOneRequest: true),
+        GrpcMethod.Unary(Name, "Resign", Need.Leader, V3.ResignRequest.Parser, ResignAsync),
     ];
 
     private async ValueTask<V3.CampaignResponse> CampaignAsync(V3.CampaignRequest request, GrpcCall call)

@@ -23,7 +23,7 @@ internal sealed class EtcdNode(ServerContext context)
     /// leader once. etcd serves none before it has joined, and etcd-operator takes one as proof of a member's health.
     /// </summary>
     public Consistency ConsistencyOf(bool isSerializable) =>
-        isSerializable && (!Context.Options.IsStartedAsEtcd || Status.IsWarm)
+        isSerializable && (!Context.Options.IsStartedAsEtcd || Status.Phase is StartPhase.Warm)
             ? Consistency.Local
             : Consistency.Linearizable;
 

@@ -16,10 +16,10 @@ internal sealed class KvService(EtcdNode node)
     {
         yield return new RangeMethod(node, Name, isStream: false);
         yield return new RangeMethod(node, Name, isStream: true);
-        yield return GrpcMethod.Unary(Name, "Put", V3.PutRequest.Parser, PutAsync);
-        yield return GrpcMethod.Unary(Name, "DeleteRange", V3.DeleteRangeRequest.Parser, DeleteRangeAsync);
-        yield return GrpcMethod.Unary(Name, "Txn", V3.TxnRequest.Parser, TxnAsync);
-        yield return GrpcMethod.Unary(Name, "Compact", V3.CompactionRequest.Parser, CompactAsync);
+        yield return GrpcMethod.Unary(Name, "Put", Need.Leader, V3.PutRequest.Parser, PutAsync);
+        yield return GrpcMethod.Unary(Name, "DeleteRange", Need.Leader, V3.DeleteRangeRequest.Parser, DeleteRangeAsync);
+        yield return GrpcMethod.Unary(Name, "Txn", Need.LocalState, V3.TxnRequest.Parser, TxnAsync);
+        yield return GrpcMethod.Unary(Name, "Compact", Need.Leader, V3.CompactionRequest.Parser, CompactAsync);
     }
 
     private async ValueTask<V3.PutResponse> PutAsync(V3.PutRequest request, GrpcCall call)
@@ -52,7 +52,7 @@ internal sealed class KvService(EtcdNode node)
         // same response.
         var isRead = txn.IsReadOnly && SessionOf(call) is null;
         var consistency = node.ConsistencyOf(isRead && EtcdMapping.IsSerializable(request));
-        await call.ReferIfDetachedAsync(needsLeader: consistency is not Consistency.Local).ConfigureAwait(false);
+        await call.WaitOrReferAsync(needsLeader: consistency is not Consistency.Local).ConfigureAwait(false);
         var result = isRead
             ? await ReadAsync(txn, request, consistency, call).ConfigureAwait(false)
             : await ProposeAsync(txn, request.CalculateSize(), call).ConfigureAwait(false);

@@ -17,12 +17,18 @@ internal sealed class LeaseService(EtcdNode node)
 
     public IEnumerable<GrpcMethod> Methods()
     {
-        yield return GrpcMethod.Unary(Name, "LeaseGrant", V3.LeaseGrantRequest.Parser, GrantAsync);
-        yield return GrpcMethod.Unary(Name, "LeaseRevoke", V3.LeaseRevokeRequest.Parser, RevokeAsync);
+        yield return GrpcMethod.Unary(
+            Name, "LeaseGrant", Need.Leader, V3.LeaseGrantRequest.Parser, GrantAsync, isRepeatedByGo: true);
+        yield return GrpcMethod.Unary(
+            Name, "LeaseRevoke", Need.Leader, V3.LeaseRevokeRequest.Parser, RevokeAsync, isRepeatedByGo: true);
         yield return GrpcMethod.Stream<V3.LeaseKeepAliveRequest, V3.LeaseKeepAliveResponse>(
-            Name, "LeaseKeepAlive", V3.LeaseKeepAliveRequest.Parser, KeepAliveAsync);
-        yield return GrpcMethod.Unary(Name, "LeaseTimeToLive", V3.LeaseTimeToLiveRequest.Parser, TimeToLiveAsync);
-        yield return GrpcMethod.Unary(Name, "LeaseLeases", V3.LeaseLeasesRequest.Parser, LeasesAsync);
+            Name, "LeaseKeepAlive", Need.Leader, V3.LeaseKeepAliveRequest.Parser, KeepAliveAsync,
+            use: MemoryUse.Renewals);
+        yield return GrpcMethod.Unary(
+            Name, "LeaseTimeToLive", Need.Leader, V3.LeaseTimeToLiveRequest.Parser, TimeToLiveAsync,
+            isRepeatedByGo: true);
+        yield return GrpcMethod.Unary(
+            Name, "LeaseLeases", Need.Leader, V3.LeaseLeasesRequest.Parser, LeasesAsync, isRepeatedByGo: true);
     }
 
     private async ValueTask<V3.LeaseGrantResponse> GrantAsync(V3.LeaseGrantRequest request, GrpcCall call)

@@ -12,8 +12,8 @@ internal sealed class LockService(EtcdNode node)
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
-        GrpcMethod.Unary(Name, "Lock", V3.LockRequest.Parser, LockAsync, isLongRunning: true),
-        GrpcMethod.Unary(Name, "Unlock", V3.UnlockRequest.Parser, UnlockAsync),
+        GrpcMethod.Unary(Name, "Lock", Need.Leader, V3.LockRequest.Parser, LockAsync, isLongRunning: true),
+        GrpcMethod.Unary(Name, "Unlock", Need.Leader, V3.UnlockRequest.Parser, UnlockAsync),
     ];
 
     private async ValueTask<V3.LockResponse> LockAsync(V3.LockRequest request, GrpcCall call)

@@ -13,13 +13,18 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
-        GrpcMethod.Unary(Name, "Status", V3.StatusRequest.Parser, Status),
-        GrpcMethod.Unary(Name, "Alarm", V3.AlarmRequest.Parser, AlarmAsync),
-        GrpcMethod.Unary(Name, "Defragment", V3.DefragmentRequest.Parser, Defragment),
-        GrpcMethod.Unary(Name, "Hash", V3.HashRequest.Parser, HashAsync),
-        GrpcMethod.Unary(Name, "HashKV", V3.HashKVRequest.Parser, HashKvAsync),
-        GrpcMethod.Unary(Name, "MoveLeader", V3.MoveLeaderRequest.Parser, MoveLeaderAsync),
-        GrpcMethod.Unary(Name, "Downgrade", V3.DowngradeRequest.Parser, Downgrade),
+        GrpcMethod.Unary(Name, "Status", Need.Nothing, V3.StatusRequest.Parser, Status, use: MemoryUse.Operations),
+        GrpcMethod.Unary(
+            Name, "Alarm", Need.Leader, V3.AlarmRequest.Parser, AlarmAsync, isRepeatedByGo: true,
+            use: MemoryUse.Operations),
+        GrpcMethod.Unary(
+            Name, "Defragment", Need.Nothing, V3.DefragmentRequest.Parser, Defragment, use: MemoryUse.Operations),
+        GrpcMethod.Unary(Name, "Hash", Need.Nothing, V3.HashRequest.Parser, HashAsync, use: MemoryUse.Operations),
+        GrpcMethod.Unary(Name, "HashKV", Need.Nothing, V3.HashKVRequest.Parser, HashKvAsync, use: MemoryUse.Operations),
+        GrpcMethod.Unary(
+            Name, "MoveLeader", Need.Nothing, V3.MoveLeaderRequest.Parser, MoveLeaderAsync, use: MemoryUse.Operations),
+        GrpcMethod.Unary(
+            Name, "Downgrade", Need.Nothing, V3.DowngradeRequest.Parser, Downgrade, use: MemoryUse.Operations),
     ];
 
     private ValueTask<V3.StatusResponse> Status(V3.StatusRequest request, GrpcCall call)

@@ -14,12 +14,16 @@ namespace Kvorum.Server.Etcd;
 /// read.
 /// </summary>
 internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
-    : GrpcMethod(service, isStream ? "RangeStream" : "Range")
+    : GrpcMethod(service, isStream ? "RangeStream" : "Range", Need.LocalState)
 {
     private static readonly MessageParser<V3.RangeRequest> Parser =
         V3.RangeRequest.Parser.WithDiscardUnknownFields(true);
 
     public override bool IsStreaming => isStream;
+
+    public override bool IsRepeatedByGo => true;
+
+    public override bool IsRange => true;
 
     public override string Kind => isStream ? "server_stream" : "unary";
 
@@ -28,7 +32,7 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
         var request = await pipe.ReadOnlyAsync(Parser).ConfigureAwait(false);
         var query = QueryOf(request, call);
         var consistency = node.ConsistencyOf(request.Serializable);
-        await call.ReferIfDetachedAsync(needsLeader: consistency is not Consistency.Local).ConfigureAwait(false);
+        await call.WaitOrReferAsync(needsLeader: consistency is not Consistency.Local).ConfigureAwait(false);
         if (query is { RangeEnd.IsEmpty: false, CountOnly: false, SortTarget: SortTarget.Key }
             && pipe is BudgetedPipe { Counters: var counters } and not SocketPipe)
         {

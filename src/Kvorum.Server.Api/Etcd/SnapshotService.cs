@@ -26,7 +26,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
     public IEnumerable<GrpcMethod> Methods()
     {
         yield return GrpcMethod.Stream<V3.SnapshotRequest, V3.SnapshotResponse>(
-            "etcdserverpb.Maintenance", "Snapshot", V3.SnapshotRequest.Parser, SnapshotAsync, hasOneRequest: true);
+            "etcdserverpb.Maintenance", "Snapshot", Need.Nothing, V3.SnapshotRequest.Parser, SnapshotAsync,
+            hasOneRequest: true, use: MemoryUse.Operations);
     }
 
     private async Task SnapshotAsync(
@@ -84,10 +85,9 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
     /// <summary>Explains a refusal. It names --local only if the node would serve that.</summary>
     private string RefusalText(KvorumException failure, bool isLocal) => node.Context.Gate switch
     {
-        { IsSuspended: false, DataRefusal: { } refusal } => $"kvorum: {refusal.Message}",
-        { IsBlank: true } or { IsOutdated: true } or { IsAuthKnown: false } =>
-            $"{EtcdErrors.NoLeaderText}. {new AuthUnknownException().Message}",
-        { IsSuspended: false } when !isLocal =>
+        { StartState.Phase: StartPhase.Withdrawn, DataRefusal: { } refusal } => $"kvorum: {refusal.Message}",
+        { StartState.ServesLocalReads: false } => $"{EtcdErrors.NoLeaderText}. {new AuthUnknownException().Message}",
+        { StartState.Phase: not StartPhase.Paused } when !isLocal =>
             "kvorum: this node cannot confirm with a quorum that it has every acknowledged write, so no backup was "
             + "taken. Use another member. If the quorum is lost for good, save this node's own data with 'kvorum "
             + "snapshot save --local'.",

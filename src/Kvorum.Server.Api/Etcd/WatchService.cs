@@ -14,7 +14,7 @@ internal sealed class WatchService(EtcdNode node)
     public IEnumerable<GrpcMethod> Methods()
     {
         yield return GrpcMethod.Stream<V3.WatchRequest, V3.WatchResponse>(
-            Name, "Watch", V3.WatchRequest.Parser, WatchAsync);
+            Name, "Watch", Need.History, V3.WatchRequest.Parser, WatchAsync);
     }
 
     private async Task WatchAsync(

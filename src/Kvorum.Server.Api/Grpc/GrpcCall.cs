@@ -72,7 +72,10 @@ internal sealed class GrpcCall : ClientRequest
     public TimeSpan? ClientTimeLeft => _timeout - Elapsed;
 
     /// <summary>Null for callers that are never sent on: those of the JSON gateway or in this process.</summary>
-    public (Referral Rules, GrpcMethod Method)? Referral { get; init; }
+    public Referral? Referral { get; init; }
+
+    /// <summary>The method that was called. It is set whenever <see cref="Referral"/> is.</summary>
+    public GrpcMethod? Method { get; init; }
 
     public bool HasLeader => _context.Status.Leader is not null;
 
@@ -90,15 +93,16 @@ internal sealed class GrpcCall : ClientRequest
     /// </summary>
     private bool IsRetryProbe => Metadata(KvorumMetadata.Session) == "0" && Metadata(KvorumMetadata.Sequence) == "0";
 
-    /// <summary>Sends the client on if its request needs a leader, and this node is detached or warming up.</summary>
+    /// <summary>Call it once the request is read. If that needs a leader, the call may wait or be sent on.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
-    public Task ReferIfDetachedAsync(bool needsLeader) => needsLeader ? CheckAsync(Moment.Request) : Task.CompletedTask;
+    public Task WaitOrReferAsync(bool needsLeader) =>
+        needsLeader ? WaitOrReferAsync(Moment.Request) : Task.CompletedTask;
 
-    public override Task WaitForWarmUpAsync() => CheckAsync(Moment.Authorization);
+    public override Task BeforeAskingLeaderAsync() => WaitOrReferAsync(Moment.Authorization);
 
     /// <inheritdoc cref="Referral.CheckAsync"/>
-    public Task CheckAsync(Moment moment) =>
-        Referral is var (rules, method) ? rules.CheckAsync(moment, method, this) : Task.CompletedTask;
+    public Task WaitOrReferAsync(Moment moment) =>
+        Referral is not null && Method is not null ? Referral.CheckAsync(moment, Method, this) : Task.CompletedTask;
 
     /// <summary>Ends a long-running call with an error. The first reason wins. Callable from any thread.</summary>
     public void End(GrpcException reason)

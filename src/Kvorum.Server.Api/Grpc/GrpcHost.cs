@@ -73,7 +73,7 @@ internal sealed class GrpcHost
             LiftBodyLimits(http, method.IsStreaming, _context.Gate.Limits);
             call = NewCall(http, method);
             call.Enter();
-            await call.CheckAsync(Moment.Arrival).ConfigureAwait(false);
+            await call.WaitOrReferAsync(Moment.Arrival).ConfigureAwait(false);
             await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             await method.RunAsync(http, call, new FramePipe(http, call) { Counters = counters }).ConfigureAwait(false);
             call.Succeeded = true;
@@ -86,7 +86,7 @@ internal sealed class GrpcHost
         catch (Exception failure)
         {
             failure = OversizedRequest.Explain(failure, request, _context.Gate.Limits.RequestBytes);
-            failure = call?.Referral?.Rules.Explain(failure, method) ?? failure;
+            failure = call?.Referral?.Explain(failure, method) ?? failure;
             (code, var detail) = EtcdErrors.StatusOf(failure, method, call);
             if (code is GrpcStatusCode.Internal && failure is not GrpcException)
             {
@@ -95,9 +95,9 @@ internal sealed class GrpcHost
 
             call?.CountIfRefused(code, failure);
             await PaceAsync(method, call, failure).ConfigureAwait(false);
-            if (code is GrpcStatusCode.Unavailable && call?.Referral is var (rules, _))
+            if (code is GrpcStatusCode.Unavailable && call?.Referral is { } referral)
             {
-                await rules.CloseIfDueAsync(call).ConfigureAwait(false);
+                await referral.CloseIfDueAsync(call).ConfigureAwait(false);
             }
 
             Fail(http, code, detail, failure, method, call);
@@ -129,7 +129,8 @@ internal sealed class GrpcHost
             http, GrpcCall.TimeoutOf(http.Request), isJson: false,
             method.IsLongRunning ? inProcess?.Closing ?? _context.Lifetime.NodeStreamsEnd : null, _context, method.Use)
         {
-            Referral = inProcess is null ? (_referral, method) : null,
+            Method = method,
+            Referral = inProcess is null ? _referral : null,
 
             // Until --root-password-file has enabled authentication, nobody can read the status.
             IgnoresWithdrawal = inProcess is not null && method.Service is "etcdserverpb.Auth"
@@ -178,7 +179,7 @@ internal sealed class GrpcHost
         var isForOthers = failure is NodeImpairedException || (call is { IsGoClient: true }
             && failure is ReferredException or WithdrawnException or NodeStoppedException
                 or OverloadedException { Cause: not null });
-        if (isForOthers && !hadEffect && !response.HasStarted && method is { IsStreaming: false, Name: not "Range" })
+        if (isForOthers && !hadEffect && !response.HasStarted && method is { IsStreaming: false, IsRange: false })
         {
             response.Headers[KvorumMetadata.Reason] = detail;
             detail = EtcdErrors.RetryWriteText;

@@ -4,15 +4,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Grpc;
 
 /// <summary>A method of a service, to be called as gRPC or as JSON.</summary>
-internal abstract class GrpcMethod(string service, string name)
+internal abstract class GrpcMethod(string service, string name, Need need)
 {
-    private readonly MemoryUse? _protectedUse = (service, name) switch
-    {
-        ("etcdserverpb.Lease", "LeaseKeepAlive") => MemoryUse.Renewals,
-        ("grpc.health.v1.Health", "Check") or ("etcdserverpb.Maintenance", _) => MemoryUse.Operations,
-        _ => null,
-    };
-
     public string Service { get; } = service;
 
     public string Name { get; } = name;
@@ -22,11 +15,18 @@ internal abstract class GrpcMethod(string service, string name)
 
     public Access Access { get; } = MethodAccess.Of(service, name);
 
-    public bool IsWatch => Service == "etcdserverpb.Watch";
+    public Need Need { get; } = need;
 
-    /// <summary>Whether operators need it to examine a node that cannot serve, or to save its data.</summary>
-    public bool IsForOperators { get; } = (service[(service.LastIndexOf('.') + 1)..], name)
-        is ("Health" or "ServerReflection", _) or ("Maintenance", not "Alarm") or (_, "MemberList");
+    /// <summary>Whether etcd's Go client repeats a call after a timeout (client/v3/retry.go).</summary>
+    public virtual bool IsRepeatedByGo => false;
+
+    /// <summary>Whether it only reads a range of keys. etcd's Go client retries that after any refusal.</summary>
+    public virtual bool IsRange => false;
+
+    public bool IsWatch => Need is Need.History;
+
+    /// <summary>The category of the memory budget that is kept free for its calls; null if there is none.</summary>
+    public MemoryUse? ProtectedUse { private get; init; }
 
     /// <summary>Whether the method streams its responses.</summary>
     public abstract bool IsStreaming { get; }
@@ -46,25 +46,33 @@ internal abstract class GrpcMethod(string service, string name)
     public bool IsTraced => Spans.IsOn && !IsStreaming && Service != "grpc.health.v1.Health";
 
     /// <summary>The category of the memory budget that its calls use.</summary>
-    public MemoryUse Use => _protectedUse ?? (IsLongRunning ? MemoryUse.Streams : MemoryUse.Requests);
+    public MemoryUse Use => ProtectedUse ?? (IsLongRunning ? MemoryUse.Streams : MemoryUse.Requests);
 
     /// <summary>Creates a method with one request and one response.</summary>
     public static GrpcMethod Unary<TRequest, TResponse>(
-        string service, string name, MessageParser<TRequest> parser,
-        Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool isLongRunning = false)
+        string service, string name, Need need, MessageParser<TRequest> parser,
+        Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool isLongRunning = false, bool isRepeatedByGo = false,
+        MemoryUse? use = null)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse> =>
         new UnaryMethod<TRequest, TResponse>(
-            service, name, parser.WithDiscardUnknownFields(true), handle, isLongRunning);
+            service, name, need, parser.WithDiscardUnknownFields(true), handle, isLongRunning, isRepeatedByGo)
+        {
+            ProtectedUse = use,
+        };
 
     /// <summary>Creates a server-streaming or bidirectional method.</summary>
     public static GrpcMethod Stream<TRequest, TResponse>(
-        string service, string name, MessageParser<TRequest> parser,
-        Func<MessageReader<TRequest>, MessageWriter<TResponse>, GrpcCall, Task> handle, bool hasOneRequest = false)
+        string service, string name, Need need, MessageParser<TRequest> parser,
+        Func<MessageReader<TRequest>, MessageWriter<TResponse>, GrpcCall, Task> handle, bool hasOneRequest = false,
+        MemoryUse? use = null)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse> =>
         new StreamMethod<TRequest, TResponse>(
-            service, name, parser.WithDiscardUnknownFields(true), handle, hasOneRequest);
+            service, name, need, parser.WithDiscardUnknownFields(true), handle, hasOneRequest)
+        {
+            ProtectedUse = use,
+        };
 
     /// <summary>Runs a call. The host converts any exception to a status.</summary>
     public abstract Task RunAsync(HttpContext http, GrpcCall call, MessagePipe pipe);
@@ -72,9 +80,9 @@ internal abstract class GrpcMethod(string service, string name)
 
 /// <summary>A method with one request and one response.</summary>
 internal sealed class UnaryMethod<TRequest, TResponse>(
-    string service, string name, MessageParser<TRequest> parser,
-    Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool isLongRunning)
-    : GrpcMethod(service, name)
+    string service, string name, Need need, MessageParser<TRequest> parser,
+    Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool isLongRunning, bool isRepeatedByGo)
+    : GrpcMethod(service, name, need)
     where TRequest : class, IMessage<TRequest>
     where TResponse : class, IMessage<TResponse>
 {
@@ -84,8 +92,7 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
 
     public override string Kind => "unary";
 
-    /// <summary>A transaction or a login may need no leader, so its handler decides.</summary>
-    private bool NeedsLeader => !IsForOperators && Name is not ("Txn" or "Authenticate");
+    public override bool IsRepeatedByGo => isRepeatedByGo;
 
     public override async Task RunAsync(HttpContext http, GrpcCall call, MessagePipe pipe)
     {
@@ -95,7 +102,7 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
             call.Memory.KeepBody();
         }
 
-        await call.ReferIfDetachedAsync(NeedsLeader).ConfigureAwait(false);
+        await call.WaitOrReferAsync(needsLeader: Need is Need.Leader).ConfigureAwait(false);
         var response = await handle(request, call).ConfigureAwait(false);
         await pipe.SendOnlyAsync(response, call).ConfigureAwait(false);
     }
@@ -106,9 +113,9 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
 /// <see cref="MessageWriter{T}"/>. When it returns, the call ends with status OK.
 /// </summary>
 internal sealed class StreamMethod<TRequest, TResponse>(
-    string service, string name, MessageParser<TRequest> parser,
+    string service, string name, Need need, MessageParser<TRequest> parser,
     Func<MessageReader<TRequest>, MessageWriter<TResponse>, GrpcCall, Task> handle, bool hasOneRequest)
-    : GrpcMethod(service, name)
+    : GrpcMethod(service, name, need)
     where TRequest : class, IMessage<TRequest>
     where TResponse : class, IMessage<TResponse>
 {

@@ -21,9 +21,9 @@ internal sealed class HealthService(ServerContext context, IReadOnlySet<string> 
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
-        GrpcMethod.Unary(Name, "Check", HealthCheckRequest.Parser, Check),
+        GrpcMethod.Unary(Name, "Check", Need.Nothing, HealthCheckRequest.Parser, Check, use: MemoryUse.Operations),
         GrpcMethod.Stream<HealthCheckRequest, HealthCheckResponse>(
-            Name, "Watch", HealthCheckRequest.Parser, WatchAsync, hasOneRequest: true),
+            Name, "Watch", Need.Nothing, HealthCheckRequest.Parser, WatchAsync, hasOneRequest: true),
     ];
 
     private ValueTask<HealthCheckResponse> Check(HealthCheckRequest request, GrpcCall call) =>

@@ -1,3 +1,5 @@
+using Kvorum.Node;
+
 namespace Kvorum.Server.Grpc;
 
 /// <summary>
@@ -17,12 +19,12 @@ internal sealed class Referral(ServerContext context)
 
     private RequestGate Gate => context.Gate;
 
-    /// <summary>Completes when the call may go on. A warm node serves every call unless it refuses data.</summary>
+    private StartPhase Phase => Gate.StartState.Phase;
+
+    /// <summary>Completes when the call may go on. A warm node serves every call.</summary>
     /// <exception cref="ReferredException">The client must use another member.</exception>
     public Task CheckAsync(Moment moment, GrpcMethod method, GrpcCall call) =>
-        Gate is { Status.IsWarm: true, IsSuspended: false, Withdrawal: Withdrawal.None }
-            ? Task.CompletedTask
-            : FollowAsync(moment, method, call);
+        Phase is StartPhase.Warm ? Task.CompletedTask : CheckSlowlyAsync(moment, method, call);
 
     /// <summary>
     /// Asks the client for a new connection, if this node cannot serve and that is due. A client that has dialled this
@@ -31,7 +33,7 @@ internal sealed class Referral(ServerContext context)
     public Task CloseIfDueAsync(GrpcCall call)
     {
         var hasTime = call.ClientTimeLeft is not { } left || left >= 2 * GoAwayTime;
-        var isUseful = NodeFacts.Of(Gate).CannotServe && hasTime && !call.IsAddressedHere;
+        var isUseful = ReferralRules.ClosesConnections(Phase) && hasTime && !call.IsAddressedHere;
         return isUseful && _connections.TryClose(call.Memory.Connection)
             ? Task.Delay(GoAwayTime, context.Time)
             : Task.CompletedTask;
@@ -41,15 +43,26 @@ internal sealed class Referral(ServerContext context)
     /// Turns a denial beside a rival cluster into a referral, because the credentials may be valid in that cluster.
     /// </summary>
     public Exception Explain(Exception failure, GrpcMethod method) =>
-        failure is CallerRefusedException { Refusal: Refusal.WrongPassword } && method.Name is "Authenticate"
-        && Gate.Detachment is Detachment.BesideRival
-            ? new ReferredException(Detachment.BesideRival)
+        failure is CallerRefusedException { Refusal: Refusal.WrongPassword } && method.Need is Need.Passwords
+        && Phase is StartPhase.BesideRival
+            ? new ReferredException(StartPhase.BesideRival)
             : failure;
 
-    private async Task FollowAsync(Moment moment, GrpcMethod method, GrpcCall call)
+    private async Task CheckSlowlyAsync(Moment moment, GrpcMethod method, GrpcCall call)
     {
         var decision = ReferralRules.Decide(moment, NodeFacts.Of(Gate), CallFacts.Of(method, call), context.Options);
-        var isReferred = decision.IsCounted
+        await FollowAsync(decision, call).ConfigureAwait(false);
+        if (moment is not Moment.Arrival && decision.Verdict is not (Verdict.Serve or Verdict.WaitWhileWarmingUp))
+        {
+            // The call is about to wait for a leader, and a node that is no longer detached can still be warming up.
+            decision = ReferralRules.DuringWarmUp(NodeFacts.Of(Gate), CallFacts.Of(method, call), context.Options);
+            await FollowAsync(decision, call).ConfigureAwait(false);
+        }
+    }
+
+    private async Task FollowAsync(ReferralDecision decision, GrpcCall call)
+    {
+        var isReferred = decision.Verdict is Verdict.CountWatch
             ? _connections.CountWatch(call.Memory.Connection)
             : decision.Verdict is not Verdict.Serve;
         if (!isReferred)
@@ -69,17 +82,12 @@ internal sealed class Referral(ServerContext context)
 
             await PauseAsync(left, call.Cancel).ConfigureAwait(false);
         }
-
-        if (moment is not Moment.Arrival && decision.Verdict is not Verdict.WaitWhileWarmingUp)
-        {
-            await FollowAsync(Moment.Entry, method, call).ConfigureAwait(false);
-        }
     }
 
     /// <summary>Whether the node is still in the state that the verdict is about.</summary>
     private bool Holds(Verdict verdict) => verdict switch
     {
-        Verdict.WaitWhileDetached or Verdict.Refuse => Gate.Detachment is not Detachment.None,
+        Verdict.WaitWhileDetached or Verdict.CountWatch => Phase.IsDetached,
         Verdict.WaitWhileWarmingUp => Gate.IsWarmingUp,
         _ => false,
     };

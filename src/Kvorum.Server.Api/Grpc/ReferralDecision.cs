@@ -8,20 +8,17 @@ internal enum Verdict
 
     CloseAndServe,
 
-    /// <summary>The call goes on once the node is no longer detached, and is refused after the wait.</summary>
-    WaitWhileDetached,
-
     /// <summary>The call goes on once the node is no longer warming up, and is refused after the wait.</summary>
     WaitWhileWarmingUp,
 
-    Refuse,
+    /// <summary>The call goes on once the node is no longer detached, and is refused after the wait.</summary>
+    WaitWhileDetached,
+
+    /// <summary>
+    /// A watch is served if its connection keeps returning. Otherwise it is as <see cref="WaitWhileDetached"/>.
+    /// </summary>
+    CountWatch,
 }
 
-/// <param name="Wait">The longest wait, for the two verdicts that wait.</param>
-internal readonly record struct ReferralDecision(Verdict Verdict, TimeSpan Wait = default)
-{
-    public static ReferralDecision Serve => new(Verdict.Serve);
-
-    /// <summary>Whether the call is a watch that is served after all if its connection keeps returning.</summary>
-    public bool IsCounted { get; init; }
-}
+/// <param name="Wait">The longest wait, for the verdicts that wait. Zero or less refuses at once.</param>
+internal readonly record struct ReferralDecision(Verdict Verdict, TimeSpan Wait = default);

@@ -1,3 +1,5 @@
+using Kvorum.Node;
+
 namespace Kvorum.Server.Grpc;
 
 /// <summary>The moments at which <see cref="Referral"/> checks a call.</summary>
@@ -11,57 +13,37 @@ internal enum Moment
 
     /// <summary>The request has been read, and needs a leader.</summary>
     Request,
-
-    /// <summary>One of the last two checks has held the call, and the node may have found a leader since.</summary>
-    Entry,
 }
 
-/// <summary>What <see cref="ReferralRules"/> knows of the node, as of one moment.</summary>
-internal readonly record struct NodeFacts
+internal enum ClientKind
 {
-    /// <inheritdoc cref="RequestGate.Detachment"/>
-    public Detachment Detachment { get; init; }
+    Other,
 
-    /// <inheritdoc cref="RequestGate.IsWarmingUp"/>
-    public bool IsWarmingUp { get; init; }
+    /// <summary>etcd's Go client.</summary>
+    Go,
 
-    /// <inheritdoc cref="RequestGate.IsOverdue"/>
-    public bool IsOverdue { get; init; }
+    /// <summary>Kvorum's client.</summary>
+    DotNet,
+}
 
-    /// <summary>Whether the node refuses calls because it is impaired.</summary>
-    public bool IsRefusing { get; init; }
-
+/// <summary>What <see cref="ReferralRules"/> knows of the node.</summary>
+internal readonly record struct NodeFacts(StartState Start)
+{
     public bool HasLeader { get; init; }
 
-    /// <summary>Whether the node has known a leader at any time since it started.</summary>
-    public bool HasHadLeader { get; init; }
-
-    /// <summary>Whether the node has applied everything that it served before its start.</summary>
-    public bool HasLocalData { get; init; }
-
-    /// <inheritdoc cref="RequestGate.IsAuthKnown"/>
-    public bool IsAuthKnown { get; init; }
+    /// <summary>Whether a write would wait in the node for the warm-up, and not fail at once.</summary>
+    public bool DelaysWrites { get; init; }
 
     /// <summary>Whether authentication is on, according to the node's state or its log.</summary>
     public bool HasPasswords { get; init; }
 
-    public bool IsDetached => Detachment is not Detachment.None;
-
-    public bool CannotServe => IsDetached || IsOverdue;
-
     public static NodeFacts Of(RequestGate gate)
     {
         var status = gate.Status;
-        return new()
+        return new(gate.StartState)
         {
-            Detachment = gate.Detachment,
-            IsWarmingUp = gate.IsWarmingUp,
-            IsOverdue = gate.IsOverdue,
-            IsRefusing = status.IsRefusing,
             HasLeader = status.Leader is not null,
-            HasHadLeader = status.HasHadLeader,
-            HasLocalData = !gate.IsBlank && !gate.IsOutdated,
-            IsAuthKnown = gate.IsAuthKnown,
+            DelaysWrites = gate.IsWarmingUp && !status.IsRefusing,
             HasPasswords = gate.LoggedAuth is { IsEnabled: true },
         };
     }
@@ -84,6 +66,8 @@ internal readonly record struct CallFacts(GrpcMethod Method)
 
     /// <inheritdoc cref="GrpcCall.ClientTimeLeft"/>
     public TimeSpan? TimeLeft { get; init; }
+
+    public ClientKind Client => IsGoClient ? ClientKind.Go : IsKvorumClient ? ClientKind.DotNet : ClientKind.Other;
 
     public static CallFacts Of(GrpcMethod method, GrpcCall call) => new(method)
     {

@@ -1,3 +1,9 @@
+using Kvorum.Node;
+using static Kvorum.Node.StartPhase;
+using static Kvorum.Server.Grpc.ClientKind;
+using static Kvorum.Server.Grpc.Moment;
+using static Kvorum.Server.Grpc.Verdict;
+
 namespace Kvorum.Server.Grpc;
 
 /// <summary>
@@ -18,18 +24,57 @@ internal static class ReferralRules
     /// <summary>Up to a deadline of this many election timeouts, no wait needs to exceed one of them.</summary>
     private const int UsualDeadlineTimeoutsMax = 60;
 
-    public static ReferralDecision Decide(Moment moment, NodeFacts node, CallFacts call, ServerOptions options) =>
-        moment switch
+    /// <summary>The first line that matches decides.</summary>
+    public static ReferralDecision Decide(Moment moment, NodeFacts node, CallFacts call, ServerOptions options)
+    {
+        var need = moment is Request ? Need.Leader : call.Method.Need;
+        var isCountable = node.Start.ServesLocalReads || call.RequiresLeader;
+        return (node.Start.Phase, call.Client, need, moment) switch
         {
-            Moment.Arrival => OnArrival(node, call, options),
-            Moment.Authorization when call.Method.IsForOperators => ReferralDecision.Serve,
-            Moment.Authorization when node.Detachment is Detachment.Withdrawn && call.Method.Name is "Authenticate" =>
-                ReferralDecision.Serve,
-            Moment.Authorization when !node.HasLeader => OnEntry(node, call, options),
-            Moment.Authorization or Moment.Request when node.CannotServe =>
-                Retries(node, call) ? Refer(node, call, options) : new(Verdict.CloseAndServe),
-            _ => OnEntry(node, call, options),
+            (Warm, _, _, _) or (_, _, Need.Nothing, _) => new(Serve),
+
+            // A node that is warming up holds only calls that are about to wait for a leader.
+            (Starting or HeardLeader or CatchingUp or StillCatchingUp, _, _, Arrival) => new(Serve),
+            (Starting or HeardLeader or CatchingUp, _, _, _) => DuringWarmUp(node, call, options),
+            (_, _, _, Authorization) when !node.HasLeader => DuringWarmUp(node, call, options),
+
+            // Logins. A client that hears "authentication is not enabled" would call a rival without a token too.
+            (not Paused, _, Need.Passwords, Arrival) when node.HasPasswords => new(Serve),
+            (NoLeader or OnlyHeartbeats, _, Need.Passwords, Arrival) when node.Start.IsAuthKnown => new(Serve),
+            (Withdrawn, _, Need.Passwords, Authorization) => new(Serve),
+
+            // The node may be the only survivor, so it serves what it can alone. Kvorum's client pauses between its
+            // attempts, and a counted watch needs many of them, so that one does not wait.
+            (NoLeader or OnlyHeartbeats, _, Need.LocalState, Arrival) when node.Start.ServesLocalReads => new(Serve),
+            (NoLeader or OnlyHeartbeats, Go, Need.History, Arrival) when isCountable => new(CountWatch, ShortWait),
+            (OnlyHeartbeats, DotNet, Need.History, Arrival) when isCountable => new(CountWatch, TimeSpan.Zero),
+
+            // A client that may not retry is refused only on arrival, and only if the node's data may be wrong.
+            (NoLeader or OnlyHeartbeats, _, _, Arrival) when !Retries(node, call) => new(Serve),
+            (_, _, _, not Arrival) when !Retries(node, call) => new(CloseAndServe),
+
+            // Every other call is sent on, after a wait.
+            (OnlyHeartbeats or StillCatchingUp, DotNet, Need.History, _) => new(WaitWhileDetached, TimeSpan.Zero),
+            (OnlyHeartbeats or StillCatchingUp, Go, _, _) when !call.Method.IsStreaming =>
+                new(WaitWhileDetached, WarmUpWaitOf(call, options)),
+            (NoLeader or BesideRival, Go, _, _) when !call.Method.IsStreaming =>
+                new(WaitWhileDetached, ColdStartWaitOf(call.Timeout, IsRepeated(call), options)),
+            _ => new(WaitWhileDetached, ShortWait),
         };
+    }
+
+    /// <summary>
+    /// Holds a unary call of etcd's Go client until the node is warm. In the node it could only time out, and that
+    /// client retries no such write. Streams pass, so a node that replays its log keeps its watches and renewals.
+    /// </summary>
+    public static ReferralDecision DuringWarmUp(NodeFacts node, CallFacts call, ServerOptions options) =>
+        node is { DelaysWrites: true, Start.Phase.IsDetached: false }
+        && call is { Client: Go, Method.IsStreaming: false } && Retries(node, call)
+            ? new(WaitWhileWarmingUp, WarmUpWaitOf(call, options))
+            : new(Serve);
+
+    /// <summary>Whether the node asks the clients that it holds up or fails to open a new connection.</summary>
+    public static bool ClosesConnections(StartPhase phase) => phase.IsDetached || phase is StillCatchingUp;
 
     /// <summary>
     /// Returns how long one attempt of etcd's Go client waits for a first leader. The cluster may only be starting, so
@@ -44,71 +89,6 @@ internal static class ReferralRules
             : options.ElectionTimeout;
         var shortest = deadline is null ? options.RequestTimeout / GoAttemptsMax : TimeSpan.Zero;
         return new(Math.Max(shortest.Ticks, Math.Min(left.Ticks / DeadlineShares, longest.Ticks)));
-    }
-
-    /// <summary>A detached node refers what it cannot serve alone.</summary>
-    private static ReferralDecision OnArrival(NodeFacts node, CallFacts call, ServerOptions options)
-    {
-        var name = call.Method.Name;
-        if (!node.IsDetached || call.Method.IsForOperators || (name is "Authenticate" && ServesLogins(node)))
-        {
-            return ReferralDecision.Serve;
-        }
-
-        if (node.Detachment is not Detachment.NoLeaderSinceStart)
-        {
-            return Refer(node, call, options);
-        }
-
-        // The node may be the only survivor. A request that turns out to need a leader is checked again.
-        var servesLocalReads = node is { HasLocalData: true, IsAuthKnown: true };
-        if (name is "Range" or "RangeStream" or "Txn" && servesLocalReads)
-        {
-            return ReferralDecision.Serve;
-        }
-
-        var countsWatches = call.IsGoClient || (call.IsKvorumClient && node.HasHadLeader);
-        if (name is "Watch" && countsWatches && (servesLocalReads || call.RequiresLeader))
-        {
-            return Refer(node, call, options) with { IsCounted = true };
-        }
-
-        return Retries(node, call) ? Refer(node, call, options) : ReferralDecision.Serve;
-    }
-
-    /// <summary>
-    /// Holds a unary call of etcd's Go client until the node is warm. In the node it could only time out, and that
-    /// client retries no such write. Streams pass, so a node that replays its log keeps its watches and renewals.
-    /// </summary>
-    private static ReferralDecision OnEntry(NodeFacts node, CallFacts call, ServerOptions options) =>
-        node is { IsWarmingUp: true, IsRefusing: false, IsDetached: false }
-        && call is { IsGoClient: true, Method.IsStreaming: false } && Retries(node, call)
-            ? new(Verdict.WaitWhileWarmingUp, WarmUpWaitOf(call, options))
-            : ReferralDecision.Serve;
-
-    /// <summary>Chooses how long a call waits on a detached node before it is refused.</summary>
-    private static ReferralDecision Refer(NodeFacts node, CallFacts call, ServerOptions options)
-    {
-        if (node.Detachment is Detachment.Paused or Detachment.Withdrawn)
-        {
-            return new(Verdict.WaitWhileDetached, ShortWait);
-        }
-
-        // Kvorum's client pauses between its attempts, and a counted watch needs many of them.
-        if (call is { IsKvorumClient: true, IsGoClient: false, Method.Name: "Watch" } && node.HasHadLeader)
-        {
-            return new(Verdict.Refuse);
-        }
-
-        if (!call.IsGoClient || call.Method.IsStreaming)
-        {
-            return new(Verdict.WaitWhileDetached, ShortWait);
-        }
-
-        var wait = node.HasHadLeader
-            ? WarmUpWaitOf(call, options)
-            : ColdStartWaitOf(call.Timeout, IsRepeatable(call), options);
-        return new(Verdict.WaitWhileDetached, wait);
     }
 
     /// <summary>
@@ -127,24 +107,14 @@ internal static class ReferralRules
         return left - reserve < options.RequestTimeout ? left - reserve : options.RequestTimeout;
     }
 
-    /// <summary>A client that hears "authentication is not enabled" would call a rival without a token too.</summary>
-    private static bool ServesLogins(NodeFacts node) => node.HasPasswords
-        ? node.Detachment is not Detachment.Paused
-        : node is { Detachment: Detachment.NoLeaderSinceStart, IsAuthKnown: true };
-
     /// <summary>Whether the client is known to retry, and has not asked to fail for lack of a leader.</summary>
     private static bool Retries(NodeFacts node, CallFacts call) =>
         call.IsKvorumClient || (call.IsGoClient && (!call.RequiresLeader || node.HasLeader));
 
     /// <summary>
-    /// Whether etcd's Go client repeats the call after a timeout (retry.go), so that it outlasts the cluster's start.
-    /// Of the calls that require a leader, only a read is given that time.
+    /// Whether etcd's Go client repeats the call after a timeout, so that it outlasts the cluster's start. Of the calls
+    /// that require a leader, only a read of keys is given that time.
     /// </summary>
-    private static bool IsRepeatable(CallFacts call) => call.Method.Name switch
-    {
-        "Range" => true,
-        "LeaseGrant" or "LeaseRevoke" or "LeaseTimeToLive" or "LeaseLeases" or "MemberList" or "Alarm" or "UserGet"
-            or "UserList" or "RoleGet" or "RoleList" => !call.RequiresLeader,
-        _ => false,
-    };
+    private static bool IsRepeated(CallFacts call) =>
+        call.Method.IsRepeatedByGo && (call.Method.IsRange || !call.RequiresLeader);
 }

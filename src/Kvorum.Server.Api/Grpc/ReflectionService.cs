@@ -25,7 +25,7 @@ internal sealed class ReflectionService(IReadOnlyCollection<string> services)
 
     public IEnumerable<GrpcMethod> Methods() => Names.Select(name =>
         GrpcMethod.Stream<ServerReflectionRequest, ServerReflectionResponse>(
-            name, "ServerReflectionInfo", ServerReflectionRequest.Parser, RespondAsync));
+            name, "ServerReflectionInfo", Need.Nothing, ServerReflectionRequest.Parser, RespondAsync));
 
     private async Task RespondAsync(
         MessageReader<ServerReflectionRequest> requests, MessageWriter<ServerReflectionResponse> responses,

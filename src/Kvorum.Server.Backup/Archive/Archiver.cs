@@ -35,7 +35,7 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs, Func<bool>?
             : new DirectoryStore(settings.Location);
         return new Archiver(
             new ArchiveTarget(options, settings, store, node, context.Time, logger) { Members = context.Members },
-            context.Jobs, () => context.Gate is { IsSuspended: true } or { Withdrawal: not Withdrawal.None });
+            context.Jobs, () => context.Gate.StartState.Phase.ServesNoData);
     }
 
     public ArchiveStatus Status()

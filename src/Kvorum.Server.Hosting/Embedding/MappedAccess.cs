@@ -1,3 +1,4 @@
+using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Grpc;
 using Microsoft.AspNetCore.Authorization;
@@ -68,7 +69,7 @@ internal sealed class MappedAccess(EmbeddedNode node)
 
     private Task HandleUncheckedAsync(HttpContext http, RequestGate gate)
     {
-        var isKnown = !gate.IsBlank && gate.IsAuthKnown;
+        var isKnown = gate.StartState is { Data: not LocalData.Blank, IsAuthKnown: true };
         if (!gate.AwaitsAuth && gate.LoggedAuth is not { IsEnabled: true })
         {
             return RefuseAsync(http, isFinal: isKnown);

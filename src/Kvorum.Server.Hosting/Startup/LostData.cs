@@ -25,7 +25,8 @@ internal sealed class LostData(ServerContext context, IArchiveStore? archive)
     private volatile FormerBackup? _lost;
 
     /// <summary>A paused node reports no loss, because a running cluster has the data. Thread-safe.</summary>
-    public IEnumerable<Finding> Findings => _lost is { } backup && !Gate.IsSuspended ? [FindingOf(backup)] : [];
+    public IEnumerable<Finding> Findings =>
+        _lost is { } backup && Gate.StartState.Phase is not StartPhase.Paused ? [FindingOf(backup)] : [];
 
     private RequestGate Gate => context.Gate;
 

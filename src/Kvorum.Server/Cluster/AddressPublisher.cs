@@ -106,7 +106,7 @@ internal sealed class AddressPublisher(
     {
         // Until the node is warm, its log can end at an outdated membership. The URL must be committed too, because a
         // new leader can replace an uncommitted entry.
-        if (status is { IsWarm: true, Leader: not null }
+        if (status is { Phase: StartPhase.Warm, Leader: not null }
             && ListedPeerUrl(status) == _ownPeerUrl && status.CommittedPeerUrl == _ownPeerUrl)
         {
             _isPeerUrlPublished = true;

@@ -140,7 +140,7 @@ internal sealed class Readiness(ServerContext context)
     private async Task<string?> ReadAsync(Consistency consistency, CancellationToken cancel)
     {
         if (consistency is Consistency.Local
-            && context.Gate is { IsOutdated: true } or { IsSuspended: true } or { Withdrawal: not Withdrawal.None })
+            && context.Gate.StartState is { Data: LocalData.Outdated } or { Phase.ServesNoData: true })
         {
             // Pass the check: the node is waiting for a leader or an operator, so a restart would not help.
             return null;

@@ -73,7 +73,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
     public static ClientRequest Of(HttpContext http) => http.Features.GetRequiredFeature<ClientRequest>();
 
-    public virtual Task WaitForWarmUpAsync() => Task.CompletedTask;
+    public virtual Task BeforeAskingLeaderAsync() => Task.CompletedTask;
 
     public virtual void Dispose()
     {

@@ -26,8 +26,6 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool isForApplication 
 
     private bool IsTraced => isForApplication && Spans.IsOn;
 
-    public bool IsAuthKnown => gate().IsAuthKnown;
-
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancellationToken) =>
         ForCaller(IsTraced
             ? LocalSpans.RunAsync(

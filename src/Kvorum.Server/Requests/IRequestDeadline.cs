@@ -11,8 +11,8 @@ internal interface IRequestDeadline
     CancellationToken Cancel { get; }
 
     /// <summary>
-    /// Call it before waiting for the leader. While the node is warming up, it can send the client on to another
-    /// member before the deadline has passed.
+    /// Call it before asking the leader for the users and roles. On a node that is not warm, it may wait, or send the
+    /// client on to another member before the deadline has passed.
     /// </summary>
-    Task WaitForWarmUpAsync();
+    Task BeforeAskingLeaderAsync();
 }

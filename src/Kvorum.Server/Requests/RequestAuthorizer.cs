@@ -197,10 +197,12 @@ internal sealed class RequestAuthorizer : IDisposable
     /// </summary>
     /// <param name="consistency">Only local reads wait here; linearizable reads catch up anyway.</param>
     public Task CatchUpAfterStartAsync(Consistency consistency = Consistency.Local) =>
-        consistency is not Consistency.Local ? Task.CompletedTask
-        : _gate.IsBlank ? LearnRulesAsync()
-        : _gate.IsOutdated ? WaitUntilCurrentAsync()
-        : Task.CompletedTask;
+        consistency is not Consistency.Local ? Task.CompletedTask : _gate.StartState.Data switch
+        {
+            LocalData.Blank => LearnRulesAsync(),
+            LocalData.Outdated => WaitUntilCurrentAsync(),
+            _ => Task.CompletedTask,
+        };
 
     /// <summary>
     /// Checks a requirement against this node's current state, without waiting. Callable from any thread.
@@ -291,7 +293,7 @@ internal sealed class RequestAuthorizer : IDisposable
     /// </summary>
     public async Task CatchUpAuthAsync()
     {
-        await _deadline.WaitForWarmUpAsync().ConfigureAwait(false);
+        await _deadline.BeforeAskingLeaderAsync().ConfigureAwait(false);
         try
         {
             await _gate.CatchUpAsync(Consistency.Linearizable, _deadline).ConfigureAwait(false);

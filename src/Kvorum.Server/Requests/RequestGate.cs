@@ -39,7 +39,7 @@ internal sealed class RequestGate
         TimeProvider time)
     {
         _node = node;
-        _warmedUp = node.WaitForAsync(status => status.IsWarm);
+        _warmedUp = node.WaitForAsync(status => status.Phase is StartPhase.Warm);
         _metrics = metrics;
         Audit = audit;
         Timeout = options.RequestTimeout;
@@ -78,18 +78,22 @@ internal sealed class RequestGate
     /// <summary>The minimum lease TTL: one and a half election timeouts, rounded up to whole seconds.</summary>
     public long TtlSecondsMin { get; }
 
-    public AuthState Auth => _authBeforeRestart is { } before && !_node.IsAuthKnown ? before : _node.Auth;
+    public AuthState Auth => _authBeforeRestart is { } before && !_node.StartState.IsAuthKnown ? before : _node.Auth;
 
     public ILogger Logger { get; }
 
-    /// <inheritdoc cref="IServerKvorum.IsAuthKnown"/>
-    public bool IsAuthKnown => _node.IsAuthKnown || _authBeforeRestart is not null;
+    /// <summary>The node's start state, with the phases that only the server knows of.</summary>
+    public StartState StartState
+    {
+        get
+        {
+            var own = _node.StartState;
+            return new(PhaseOf(own.Phase), own.Data, own.IsAuthKnown || _authBeforeRestart is not null);
+        }
+    }
 
-    /// <inheritdoc cref="INode.IsBlank"/>
-    public bool IsBlank => _node.IsBlank;
-
-    /// <inheritdoc cref="INode.IsOutdated"/>
-    public bool IsOutdated => _node.IsOutdated;
+    /// <summary>That field of <see cref="StartState"/> alone, which every request reads.</summary>
+    public bool IsAuthKnown => _node.StartState.IsAuthKnown || _authBeforeRestart is not null;
 
     /// <inheritdoc cref="INode.LoggedAuth"/>
     public AuthState? LoggedAuth => IsAuthKnown ? Auth : _node.LoggedAuth;
@@ -144,8 +148,6 @@ internal sealed class RequestGate
     /// <summary>The node, even while the gate is closed or suspended.</summary>
     public INode LocalNode => _node;
 
-    public bool IsSuspended => _isSuspended;
-
     public Withdrawal Withdrawal => _hasDiverged ? Withdrawal.Diverged
         : _hasFormerBackups && IsUnwritten ? Withdrawal.DataLost
         : Withdrawal.None;
@@ -157,48 +159,12 @@ internal sealed class RequestGate
     public TimeSpan DetachedAfter { get; }
 
     /// <summary>
-    /// Why clients should use another member. A node that has lost its leader is not detached, because it cannot tell
-    /// whether the others have one. Nor is a node that is catching up, which is impaired if that takes long.
-    /// </summary>
-    public Detachment Detachment
-    {
-        get
-        {
-            if (_isSuspended)
-            {
-                return Detachment.Paused;
-            }
-
-            if (Withdrawal is not Withdrawal.None)
-            {
-                return Detachment.Withdrawn;
-            }
-
-            var status = Status;
-            if (status.IsWarm || (status.KnowsLeaderCommit && status.HasHadLeader))
-            {
-                return Detachment.None;
-            }
-
-            if (_hasRival && status is { HasHadLeader: false, Leader: null })
-            {
-                return Detachment.BesideRival;
-            }
-
-            return IsOverdue ? Detachment.NoLeaderSinceStart : Detachment.None;
-        }
-    }
-
-    /// <summary>
     /// Whether a write that is in the node would wait for it to become warm. A slow replay fails no such write,
     /// but every other impairment does.
     /// </summary>
-    public bool IsWarmingUp => Status is { IsWarm: false, Impairment: Impairment.None or Impairment.ApplyStalled }
-        and { Role: not NodeRole.Stopped } && !_isSuspended && _closedBecause is null && Withdrawal is Withdrawal.None;
-
-    /// <summary>Whether the node has not become warm within <see cref="DetachedAfter"/> of its start.</summary>
-    public bool IsOverdue =>
-        !Status.IsWarm && Budget.Time.GetElapsedTime(Volatile.Read(ref _startedAt)) >= DetachedAfter;
+    public bool IsWarmingUp => StartState.Phase is not (StartPhase.Warm or StartPhase.Paused or StartPhase.Withdrawn)
+        && Status is { Impairment: Impairment.None or Impairment.ApplyStalled, Role: not NodeRole.Stopped }
+        && _closedBecause is null;
 
     /// <summary>Completes when the node is warm.</summary>
     public Task WarmedUp => _warmedUp;
@@ -244,7 +210,7 @@ internal sealed class RequestGate
         _metrics = metrics;
         _authBeforeRestart = auth;
         Volatile.Write(ref _startedAt, Budget.Time.GetTimestamp());
-        _warmedUp = restarted.WaitForAsync(status => status.IsWarm);
+        _warmedUp = restarted.WaitForAsync(status => status.Phase is StartPhase.Warm);
         _node = restarted;
         _closedBecause = null;
     }
@@ -274,4 +240,16 @@ internal sealed class RequestGate
     }
 
     public IServerKvorum ForServer() => new GatedKvorum(() => this, isForApplication: false);
+
+    private StartPhase PhaseOf(StartPhase own) => own switch
+    {
+        _ when _isSuspended => StartPhase.Paused,
+        _ when Withdrawal is not Withdrawal.None => StartPhase.Withdrawn,
+        StartPhase.Warm => own,
+        StartPhase.Starting when _hasRival => StartPhase.BesideRival,
+        _ when Budget.Time.GetElapsedTime(Volatile.Read(ref _startedAt)) < DetachedAfter => own,
+        StartPhase.Starting => StartPhase.NoLeader,
+        StartPhase.HeardLeader => StartPhase.OnlyHeartbeats,
+        _ => StartPhase.StillCatchingUp,
+    };
 }

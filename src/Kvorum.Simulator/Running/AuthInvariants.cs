@@ -27,7 +27,7 @@ internal sealed class AuthInvariants(SimRoster roster, CoverageCounters coverage
         if (Nodes[node - 1].Process is { IsOpen: true } process && process.State.Index < _mustReplay[node])
         {
             coverage.ReachIf(true, "auth.replayed");
-            if (process.Kvorum.IsAuthKnown)
+            if (process.Kvorum.StartState.IsAuthKnown)
             {
                 Report("A2", $"Node {node} trusts its permissions before it has replayed entry {_mustReplay[node]}.");
             }
@@ -51,8 +51,8 @@ internal sealed class AuthInvariants(SimRoster roster, CoverageCounters coverage
 
     public override void PhaseBegan(SimPhase phase)
     {
-        if (phase is SimPhase.Ended && Array.Find(Nodes, node =>
-            roster.IsMember(node) && node.Process is { IsOpen: true, Kvorum.IsAuthKnown: false }) is { } stuck)
+        if (phase is SimPhase.Ended && Array.Find(Nodes, node => roster.IsMember(node)
+            && node.Process is { IsOpen: true, Kvorum.StartState.IsAuthKnown: false }) is { } stuck)
         {
             Report("A2", $"Node {stuck.NodeSlot} has caught up, but does not trust its permissions.");
         }

@@ -1,4 +1,5 @@
 using Kvorum.Kv;
+using Kvorum.Node;
 using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
@@ -48,7 +49,7 @@ internal sealed class RestartInvariants(SimRoster roster, CoverageCounters cover
 
     public override void Stepped(int node, RaftNode raft, Input input, Effects effects)
     {
-        if (Nodes[node - 1].Process is { IsOpen: true, Kvorum.IsOutdated: false } process
+        if (Nodes[node - 1].Process is { IsOpen: true, Kvorum.StartState.Data: not LocalData.Outdated } process
             && process.State.Index < _mustReach[node])
         {
             Report("K6", $"Node {node} serves entry {process.State.Index}, but had applied {_mustReach[node]}.");
@@ -57,8 +58,8 @@ internal sealed class RestartInvariants(SimRoster roster, CoverageCounters cover
 
     public override void PhaseBegan(SimPhase phase)
     {
-        if (phase is SimPhase.Ended && Array.Find(Nodes, node =>
-            roster.IsMember(node) && node.Process is { IsOpen: true, Kvorum.IsOutdated: true }) is { } stuck)
+        if (phase is SimPhase.Ended && Array.Find(Nodes, node => roster.IsMember(node)
+            && node.Process is { IsOpen: true, Kvorum.StartState.Data: LocalData.Outdated }) is { } stuck)
         {
             Report("K6", $"Node {stuck.NodeSlot} has caught up, but serves no local reads.");
         }

@@ -29,7 +29,7 @@ internal sealed class SimRequest(SimProcess process, Action<SimResponse> respons
     {
         _leaseWanted = lease;
         if ((Put.HasTtl(command) && process.Kvorum.Status.ClusterVersion < ClusterVersion.Unattended)
-            || (isLocal && command is null && process.Kvorum.IsOutdated))
+            || (isLocal && command is null && process.Kvorum.StartState.Data is LocalData.Outdated))
         {
             // Refuse the requests that the node would delay. A put with a TTL waits until the cluster version is
             // raised, and a local read waits until a restarted node has caught up with its earlier state. Both waits

@@ -1,3 +1,4 @@
+using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Lab;
@@ -40,7 +41,8 @@ public sealed class LostQuorumTests
         await cluster.Nodes.GetUntilAsync(2, "/readyz", 200);
 
         // A node is ready a moment before it is warm. Until then, any unknown token makes Go log in and retry.
-        await LabCluster.WaitAsync("n2 to be warm", () => cluster.Nodes.Servers[^1].Node.Status.IsWarm);
+        await LabCluster.WaitAsync("n2 to be warm", () =>
+            cluster.Nodes.Servers[^1].Node.Status.Phase is StartPhase.Warm);
         using var other = new EtcdClient(cluster.Nodes.Url(2, "/"));
         using var local = await other.WatchAsync(("token", token), ("client-api-version", "3.5"));
         using var bad = await other.WatchAsync(("token", "unknown"), ("client-api-version", "3.5"));
@@ -72,7 +74,7 @@ public sealed class LostQuorumTests
         await using var cluster = await SurvivorAsync();
         await cluster.Nodes.Servers[0].StopAsync();
         var restarted = await cluster.Nodes.StartAsync(cluster.Nodes.Options(1));
-        await LabCluster.WaitAsync("the replay", () => !restarted.Node.IsOutdated);
+        await LabCluster.WaitAsync("the replay", () => restarted.Node.StartState.Data is not LocalData.Outdated);
 
         var token = await cluster.LogInAsync("root");
         var (_, backup) = await cluster.AskAsync(token, "POST /v3/maintenance/snapshot", new { }, 1, Local);
@@ -89,7 +91,7 @@ public sealed class LostQuorumTests
         var options = cluster.Nodes.Options(1) with { RequestTimeout = TimeSpan.FromMilliseconds(200) };
         File.Delete(Path.Combine(options.DataPath, "applied")); // As after a crash of all members at once.
         var restarted = await cluster.Nodes.StartAsync(options);
-        Assert.False(restarted.Node.IsAuthKnown);
+        Assert.False(restarted.Node.StartState.IsAuthKnown);
 
         var token = await cluster.LogInAsync("alice");
         await Task.WhenAll(StatusLines.Select(async line =>

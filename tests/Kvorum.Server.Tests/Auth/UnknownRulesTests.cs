@@ -207,6 +207,6 @@ public sealed class UnknownRulesTests
 
     private sealed record Deadline(TimeSpan Remaining = default, CancellationToken Cancel = default) : IRequestDeadline
     {
-        public Task WaitForWarmUpAsync() => Task.CompletedTask;
+        public Task BeforeAskingLeaderAsync() => Task.CompletedTask;
     }
 }

@@ -1,4 +1,5 @@
 using Kvorum.Kv;
+using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.Tests.Auth;
 using Kvorum.Server.Tests.Hosting;
@@ -143,7 +144,7 @@ public sealed class GoClientTests
         }
 
         var first = await cluster.StartAsync(cluster.Options(1));
-        await LabCluster.WaitAsync("detachment", () => first.Context.Gate.Detachment is not Detachment.None);
+        await LabCluster.WaitAsync("detachment", () => first.Context.Gate.StartState.Phase.IsDetached);
         using var strict = Start(version, [cluster.Url(1, "")], "watch", "a");
         await strict.WaitForExitAsync(Wait.Usual);
         Assert.Contains("etcdserver: no leader", strict.Errors, StringComparison.Ordinal);

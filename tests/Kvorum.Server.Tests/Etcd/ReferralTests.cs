@@ -51,27 +51,27 @@ public sealed class ReferralTests
         bool isWarm, bool isCatchingUp, int seconds, bool isDetached)
     {
         var time = new TestClock();
-        var status = FakeKvorum.Leading with { Leader = null, IsWarm = isWarm };
-        var node = new FakeKvorum { Status = status with { KnowsLeaderCommit = true, HasHadLeader = isCatchingUp } };
+        var phase = isWarm ? StartPhase.Warm : isCatchingUp ? StartPhase.CatchingUp : StartPhase.Starting;
+        var node = new FakeKvorum { Status = FakeKvorum.Leading with { Leader = null, Phase = phase } };
         using var context = FakeKvorum.Context(node, time: time);
         context.Gate.SetRival(exists: isWarm);
         time.Advance(TimeSpan.FromSeconds(seconds));
 
-        Assert.Equal(isDetached, context.Gate.Detachment is not Detachment.None);
+        Assert.Equal(isDetached, context.Gate.StartState.Phase.IsDetached);
     }
 
     [Fact]
     public void Heartbeats_alone_do_not_keep_a_node_from_being_detached()
     {
         var time = new TestClock();
-        var node = new FakeKvorum { Status = FakeKvorum.Leading with { Leader = 2, IsWarm = false } };
+        var node = new FakeKvorum { Status = FakeKvorum.Leading with { Leader = 2, Phase = StartPhase.HeardLeader } };
         using var context = FakeKvorum.Context(node, time: time);
         context.Gate.SetRival(exists: true);
-        Assert.Equal(Detachment.None, context.Gate.Detachment);
+        Assert.Equal(StartPhase.HeardLeader, context.Gate.StartState.Phase);
 
         time.Advance(context.Gate.DetachedAfter);
 
-        Assert.Equal(Detachment.NoLeaderSinceStart, context.Gate.Detachment);
+        Assert.Equal(StartPhase.OnlyHeartbeats, context.Gate.StartState.Phase);
     }
 
     [Theory]
@@ -82,15 +82,14 @@ public sealed class ReferralTests
         bool isGo, bool hasHadLeader, bool waits)
     {
         var time = new FakeTimeProvider();
-        var status = FakeKvorum.Leading with { Leader = 2, IsWarm = false, HasHadLeader = hasHadLeader };
+        var status = FakeKvorum.Leading with { Phase = hasHadLeader ? StartPhase.HeardLeader : StartPhase.Starting };
         using var context = FakeKvorum.Context(new FakeKvorum { Status = status }, time: time);
         time.Advance(context.Gate.DetachedAfter);
         var http = new DefaultHttpContext { Request = { Headers = { [KvorumMetadata.Hints] = "2" } } };
         http.Request.Headers[ClientVersions.Header] = isGo ? "3.5" : "";
         var owner = context.Gate.Budget.Tenants.Anonymous;
         http.Features.Set(new OpenConnection(new DefaultConnectionContext(), null!, bytes: 0, owner, null!));
-        var watch = GrpcMethod.Stream<V3.WatchRequest, V3.WatchResponse>(
-            "etcdserverpb.Watch", "Watch", V3.WatchRequest.Parser, (_, _, _) => Task.CompletedTask);
+        var watch = EtcdMethods.Of("Watch/Watch");
         using var call = new GrpcCall(http, null, isJson: false, null, context);
         var referral = new Referral(context);
         var closing = referral.CloseIfDueAsync(call); // Its GOAWAY has a wait of its own.
@@ -115,7 +114,7 @@ public sealed class ReferralTests
 
         await Task.WhenAll(cluster.Servers.Select(server => server.StopAsync()));
         var survivor = await cluster.StartAsync(cluster.Options(1) with { RequestTimeout = TimeSpan.FromSeconds(1) });
-        await Wait.UntilAsync("detachment", Wait.Usual, () => survivor.Context.Gate.Detachment is not Detachment.None);
+        await Wait.UntilAsync("detachment", Wait.Usual, () => survivor.Context.Gate.StartState.Phase.IsDetached);
         using var client = new EtcdClient(cluster.Url(1, ""));
 
         Assert.Single((await client.RangeAsync(LocalRead, Go)).Kvs);
@@ -178,7 +177,7 @@ public sealed class ReferralTests
         var method = new RangeMethod(new EtcdNode(context), "etcdserverpb.KV", isStream: false);
         using var call = new GrpcCall(new DefaultHttpContext(), null, isJson, null, context)
         {
-            Referral = isJson ? null : (new Referral(context), method),
+            Referral = isJson ? null : new Referral(context),
         };
 
         Assert.Equal(code, EtcdErrors.StatusOf(new OverloadedException("it") { Cause = cause }, method, call).Code);

@@ -15,8 +15,8 @@ public sealed class RefusalMeaningTests
 {
     private const string NoLeader = "etcdserver: no leader";
 
-    private static readonly GrpcMethod Watch = StreamOf("etcdserverpb.Watch", "Watch");
-    private static readonly GrpcMethod KeepAlive = StreamOf("etcdserverpb.Lease", "LeaseKeepAlive");
+    private static readonly GrpcMethod Watch = EtcdMethods.Of("Watch/Watch");
+    private static readonly GrpcMethod KeepAlive = EtcdMethods.Of("Lease/LeaseKeepAlive");
 
     private static readonly Exception[] Passing =
     [
@@ -148,8 +148,4 @@ public sealed class RefusalMeaningTests
         using var call = new GrpcCall(http, timeout: null, isJson: false, draining: null, context);
         return EtcdErrors.StatusOf(failure, method, call);
     }
-
-    private static GrpcMethod StreamOf(string service, string name) =>
-        GrpcMethod.Stream<V3.WatchRequest, V3.WatchResponse>(
-            service, name, V3.WatchRequest.Parser, (_, _, _) => Task.CompletedTask);
 }

@@ -15,13 +15,7 @@ public sealed class WarmUpTests
 {
     private static readonly (string, string) Go = (ClientVersions.Header, "3.5");
     private static readonly NodeStatus Behind =
-        FakeKvorum.Leading with
-        {
-            Role = NodeRole.Follower,
-            IsWarm = false,
-            HasHadLeader = true,
-            KnowsLeaderCommit = true,
-        };
+        FakeKvorum.Leading with { Role = NodeRole.Follower, Phase = StartPhase.CatchingUp };
 
     private readonly FakeTimeProvider _time = new();
     private readonly FakeKvorum _node = new() { Status = Behind };
@@ -36,7 +30,7 @@ public sealed class WarmUpTests
     {
         _node.Status = because switch
         {
-            "warm" => Behind with { IsWarm = true, Leader = null },
+            "warm" => Behind with { Phase = StartPhase.Warm, Leader = null },
             "impaired" => Behind with { Impairment = Impairment.ApplyStalled, IsRefusing = true },
             "requires the missing leader" => Behind with { Leader = null },
             _ => Behind,
@@ -44,7 +38,7 @@ public sealed class WarmUpTests
         using var context = FakeKvorum.Context(_node, time: _time);
         using var call = NewCall(context, deadline: null, because);
 
-        Assert.True(call.WaitForWarmUpAsync().IsCompletedSuccessfully);
+        Assert.True(call.BeforeAskingLeaderAsync().IsCompletedSuccessfully);
     }
 
     [Theory]
@@ -56,7 +50,7 @@ public sealed class WarmUpTests
     {
         using var context = FakeKvorum.Context(_node, time: _time);
         using var call = NewCall(context, deadlineMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null);
-        var waiting = call.WaitForWarmUpAsync();
+        var waiting = call.BeforeAskingLeaderAsync();
 
         await AdvanceAsync(waitMs - 1);
         Assert.False(waiting.IsCompleted);
@@ -72,7 +66,7 @@ public sealed class WarmUpTests
     {
         using var context = FakeKvorum.Context(_node, time: _time);
         using var call = NewCall(context, deadline: null);
-        var waiting = call.WaitForWarmUpAsync();
+        var waiting = call.BeforeAskingLeaderAsync();
 
         _node.Status = Behind with { Impairment = impairment, IsRefusing = true };
         await AdvanceAsync(1_000);
@@ -88,11 +82,10 @@ public sealed class WarmUpTests
     [InlineData(false, "requires the missing leader", true)]
     public void A_Go_renewal_is_not_told_no_leader_during_the_warm_up(bool isWarm, string kind, bool isTold)
     {
-        _node.Status = Behind with { Leader = null, IsWarm = isWarm };
+        _node.Status = Behind with { Leader = null, Phase = isWarm ? StartPhase.Warm : StartPhase.CatchingUp };
         using var context = FakeKvorum.Context(_node, time: _time);
         using var call = NewCall(context, deadline: null, kind);
-        var renewal = GrpcMethod.Stream<V3.LeaseKeepAliveRequest, V3.LeaseKeepAliveResponse>(
-            "etcdserverpb.Lease", "LeaseKeepAlive", V3.LeaseKeepAliveRequest.Parser, (_, _, _) => Task.CompletedTask);
+        var renewal = EtcdMethods.Of("Lease/LeaseKeepAlive");
 
         var (_, detail) = EtcdErrors.StatusOf(new NoLeaderException(), renewal, call);
 
@@ -125,7 +118,7 @@ public sealed class WarmUpTests
 
         var restarted = await cluster.StartAsync(cluster.Options(follower + 1));
 
-        await Wait.UntilAsync("a warm follower", Wait.Usual, () => restarted.Context.Status.IsWarm);
+        await Wait.UntilAsync("a warm follower", Wait.Usual, () => restarted.Context.Status.Phase is StartPhase.Warm);
     }
 
     private static GrpcCall NewCall(ServerContext context, TimeSpan? deadline, string kind = "")
@@ -134,7 +127,7 @@ public sealed class WarmUpTests
         http.Request.Headers[ClientVersions.Header] = kind is "other client" ? "" : "3.5";
         http.Request.Headers[KvorumMetadata.HasLeader] = kind is "requires the missing leader" ? "true" : "";
         var method = new RangeMethod(new EtcdNode(context), "etcdserverpb.KV", isStream: kind is "stream");
-        return new GrpcCall(http, deadline, isJson: false, null, context) { Referral = (new(context), method) };
+        return new GrpcCall(http, deadline, isJson: false, null, context) { Referral = new(context), Method = method };
     }
 
     /// <summary>On a thread of the pool, a call has set its next timer or has ended when Advance returns.</summary>

@@ -26,7 +26,7 @@ internal sealed class FakeKvorum : NodeDouble, INode
         Role = NodeRole.Leader,
         Term = 7,
         Leader = 1,
-        IsWarm = true,
+        Phase = StartPhase.Warm,
         CommitIndex = 100,
         AppliedIndex = 99,
         LastLogIndex = 101,
@@ -54,6 +54,8 @@ internal sealed class FakeKvorum : NodeDouble, INode
     public NodeStatus Status { get; set; } = Leading;
 
     public long Revision => Status.Revision;
+
+    public override StartState StartState => base.StartState with { Phase = Status.Phase };
 
     public Exception? ReadFailure { get; set; }
 

@@ -85,7 +85,8 @@ public sealed class MembershipMonitorTests
     public async Task A_url_that_is_listed_before_the_node_is_warm_does_not_count_as_published()
     {
         var published = await PublishedUrlsAsync(
-            succeeds: true, Listing(OwnUrl) with { IsWarm = false }, Listing(OperatorsUrl), Listing(OwnUrl));
+            succeeds: true, Listing(OwnUrl) with { Phase = StartPhase.HeardLeader }, Listing(OperatorsUrl),
+            Listing(OwnUrl));
 
         Assert.Equal([OwnUrl], published);
     }

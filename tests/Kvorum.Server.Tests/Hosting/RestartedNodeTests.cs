@@ -69,7 +69,7 @@ public sealed class RestartedNodeTests
 
         // Another orderly restart teaches it nothing, but a leader does.
         await server.StopAsync();
-        Assert.True((await cluster.StartAsync(options)).Node.IsOutdated);
+        Assert.Equal(LocalData.Outdated, (await cluster.StartAsync(options)).Node.StartState.Data);
         await cluster.StartAsync(cluster.Options(2));
         var read = await cluster.GetUntilAsync(1, "/v1/kv/key?consistency=local", (found, _) => found != 503);
         Assert.Equal("value", read);
