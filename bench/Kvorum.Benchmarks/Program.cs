@@ -45,6 +45,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["three-nodes"] = arguments => PodsScenario.RunAsync(arguments, isCluster: true),
     ["tracing"] = TracingScenario.RunAsync,
     ["transfer"] = TransferScenario.RunAsync,
+    ["updates"] = UpdatesScenario.RunAsync,
     ["used-store"] = UsedStoreScenario.RunAsync,
     [WorkloadProgram.Command] = arguments => WorkloadProgram.RunAsync(arguments.Values),
     ["workloads"] = WorkloadsScenario.RunAsync,

@@ -1,4 +1,4 @@
-using Kvorum.Node;
+using Kvorum.Client;
 using Kvorum.Server;
 
 namespace ShopConfig;
@@ -8,6 +8,8 @@ namespace ShopConfig;
 /// </summary>
 internal static class Shop
 {
+    private static readonly ReadOptions Local = new() { Consistency = ReadConsistency.Local };
+
     public static async Task<int> RunAsync(ShopSettings settings)
     {
         var builder = WebApplication.CreateBuilder();
@@ -43,15 +45,14 @@ internal static class Shop
 
     private static void MapPrices(WebApplication app)
     {
-        app.MapPut("/prices/{item}/{price:decimal}", async (string item, decimal price, IKvorum kv) =>
+        app.MapPut("/prices/{item}/{price:decimal}", async (string item, decimal price, KvorumClient kv) =>
             Results.Ok(new { item, price, revision = await kv.PutJsonAsync($"prices/{item}", price) }));
 
-        app.MapGet("/prices/{item}", async (string item, IKvorum kv) =>
+        app.MapGet("/prices/{item}", async (string item, KvorumClient kv) =>
         {
-            // Every customer asks for the switch: what this node knows of it is at hand and new enough. The price must
-            // be the one that was set last, in whichever shop.
-            var isSale = await kv.GetTextAsync("switches/sale", Consistency.Local) == "on";
-            return await kv.GetJsonAsync<decimal?>($"prices/{item}") is { } price
+            // A slightly stale switch is acceptable, so it is read locally. The price must be the latest of any shop.
+            var isSale = (await kv.GetAsync("switches/sale", Local))?.Text == "on";
+            return await kv.GetJsonAsync<decimal>($"prices/{item}") is { Value: var price }
                 ? Results.Ok(new { item, price = isSale ? price / 2 : price, isSale })
                 : Results.NotFound();
         });
@@ -59,12 +60,12 @@ internal static class Shop
 
     private static void MapSwitches(WebApplication app)
     {
-        app.MapGet("/switches/{name}", async (string name, IKvorum kv) =>
-            Results.Ok(new { name, state = await kv.GetTextAsync($"switches/{name}") ?? "off" }));
+        app.MapGet("/switches/{name}", async (string name, KvorumClient kv) =>
+            Results.Ok(new { name, state = (await kv.GetAsync($"switches/{name}"))?.Text ?? "off" }));
 
-        app.MapPut("/switches/{name}/{state:regex(^(on|off)$)}", async (string name, string state, IKvorum kv) =>
+        app.MapPut("/switches/{name}/{state:regex(^(on|off)$)}", async (string name, string state, KvorumClient kv) =>
         {
-            await kv.PutTextAsync($"switches/{name}", state);
+            await kv.PutAsync($"switches/{name}", state);
             return Results.Ok(new { name, state });
         });
     }

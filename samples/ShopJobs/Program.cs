@@ -6,13 +6,25 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using ShopJobs;
 
 var builder = WebApplication.CreateBuilder(args);
-builder.AddKvorum(options =>
+
+// Only this registration differs between a separate cluster and an embedded node.
+var cluster = builder.Configuration.GetConnectionString("kvorum");
+if (cluster is not null)
 {
-    options.HistoryBytesMax = 64 << 20; // Undo then reaches back through the last 64 MiB of changes.
-    builder.Configuration.Bind("Kvorum", options);
-});
+    builder.Services.AddKvorumClient(cluster).AddHealthChecks().AddKvorum();
+}
+else
+{
+    builder.AddKvorum(options =>
+    {
+        options.HistoryBytesMax = 64 << 20; // Undo then reaches back through the last 64 MiB of changes.
+        builder.Configuration.Bind("Kvorum", options);
+    });
+}
+
 builder.Logging.AddFilter("Microsoft.Extensions.Diagnostics.HealthChecks", LogLevel.Error); // Not every probe.
 builder.Services.AddKvorumCache();
+builder.Services.AddKvorumDictionary<Order>("orders");
 builder.Services.AddKvorumDictionary<Delivery>("receipts");
 builder.Services.AddKvorumWorker<Delivery, DeliveryHandler>("deliveries", options =>
 {
@@ -35,6 +47,8 @@ app.Use(async (http, next) =>
 });
 app.MapHealthChecks("/health");
 app.MapHealthChecks("/ready", new HealthCheckOptions { ResultStatusCodes = { [HealthStatus.Degraded] = 503 } });
+app.MapProducts();
+app.MapOrders();
 app.MapPost("/deliveries", (Delivery[] deliveries, DistributedQueue<Delivery> queue, CancellationToken cancel) =>
     queue.EnqueueAsync(deliveries, cancel));
 app.MapGet("/deliveries/dead", (DistributedQueue<Delivery> queue, CancellationToken cancel) =>
@@ -54,5 +68,9 @@ app.MapGet("/report", async (
     return report;
 });
 
-await app.Services.WaitForKvorumAsync();
+if (cluster is null)
+{
+    await app.Services.WaitForKvorumAsync();
+}
+
 app.Run();

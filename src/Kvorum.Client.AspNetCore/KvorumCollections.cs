@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
@@ -8,13 +9,13 @@ namespace Kvorum.Client;
 /// <summary>Registers collections as singletons that use the application's <see cref="KvorumClient"/>.</summary>
 /// <remarks>
 /// Each collection is a keyed service, with its name as the key. If it is the only collection of its type, it can also
-/// be injected without the key. Trimmed and AOT applications pass a <see cref="JsonValueSerializer{TValue}"/> with
-/// source-generated metadata.
+/// be injected without the key. Trimmed and AOT applications pass the <see cref="JsonTypeInfo{T}"/> of a
+/// source-generated context.
 /// </remarks>
 [SuppressMessage("ApiDesign", "RS0026", Justification = "The type of the third argument tells overloads apart.")]
 public static class KvorumCollections
 {
-    private const string Trimming = "Reflection over T; trimmed applications pass a serializer.";
+    private const string Trimming = "Reflection over T; trimmed applications pass a JsonTypeInfo.";
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
@@ -38,6 +39,11 @@ public static class KvorumCollections
     [RequiresDynamicCode(Trimming)]
     public static IServiceCollection AddKvorumDictionary<T>(this IServiceCollection services, string name)
         where T : notnull => services.AddKvorumDictionary(name, new JsonValueSerializer<T>());
+
+    /// <inheritdoc cref="AddKvorumDictionary{T}(IServiceCollection, string, IValueSerializer{T})"/>
+    public static IServiceCollection AddKvorumDictionary<T>(
+        this IServiceCollection services, string name, JsonTypeInfo<T> type)
+        where T : notnull => services.AddKvorumDictionary(name, new JsonValueSerializer<T>(type));
 
     /// <summary>
     /// Registers a queue. If the host's shutdown interrupts the work on an item, that does not count as a failed
@@ -64,6 +70,12 @@ public static class KvorumCollections
         this IServiceCollection services, string name, int? attemptsMax = null, TimeSpan? ttl = null)
         where T : notnull => services.AddKvorumQueue(name, new JsonValueSerializer<T>(), attemptsMax, ttl);
 
+    /// <inheritdoc cref="AddKvorumQueue{T}(IServiceCollection, string, IValueSerializer{T}, int?, TimeSpan?)"/>
+    public static IServiceCollection AddKvorumQueue<T>(
+        this IServiceCollection services, string name, JsonTypeInfo<T> type, int? attemptsMax = null,
+        TimeSpan? ttl = null)
+        where T : notnull => services.AddKvorumQueue(name, new JsonValueSerializer<T>(type), attemptsMax, ttl);
+
     /// <summary>Registers a list.</summary>
     public static IServiceCollection AddKvorumList<T>(
         this IServiceCollection services, string name, IValueSerializer<T> serializer)
@@ -74,6 +86,11 @@ public static class KvorumCollections
     [RequiresDynamicCode(Trimming)]
     public static IServiceCollection AddKvorumList<T>(this IServiceCollection services, string name)
         where T : notnull => services.AddKvorumList(name, new JsonValueSerializer<T>());
+
+    /// <summary>Registers a list.</summary>
+    public static IServiceCollection AddKvorumList<T>(
+        this IServiceCollection services, string name, JsonTypeInfo<T> type)
+        where T : notnull => services.AddKvorumList(name, new JsonValueSerializer<T>(type));
 
     /// <summary>Registers a set.</summary>
     public static IServiceCollection AddKvorumSet<T>(
@@ -86,9 +103,16 @@ public static class KvorumCollections
     public static IServiceCollection AddKvorumSet<T>(this IServiceCollection services, string name)
         where T : notnull => services.AddKvorumSet(name, new JsonValueSerializer<T>());
 
+    /// <summary>Registers a set.</summary>
+    public static IServiceCollection AddKvorumSet<T>(
+        this IServiceCollection services, string name, JsonTypeInfo<T> type)
+        where T : notnull => services.AddKvorumSet(name, new JsonValueSerializer<T>(type));
+
     /// <summary>Registers a counter.</summary>
-    public static IServiceCollection AddKvorumCounter(this IServiceCollection services, string name) =>
-        Add(services, name, (client, _) => new DistributedCounter(client, name));
+    /// <param name="ttl">The time to live of the counter's key, from its creation; null for no expiry.</param>
+    public static IServiceCollection AddKvorumCounter(
+        this IServiceCollection services, string name, TimeSpan? ttl = null) =>
+        Add(services, name, (client, _) => new DistributedCounter(client, name, ttl));
 
     private static async Task<DistributedDictionary<T>> OpenAsync<T>(
         KvorumClient client, string name, IValueSerializer<T> serializer, IHostApplicationLifetime? host)

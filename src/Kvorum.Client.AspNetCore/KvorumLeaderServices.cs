@@ -5,12 +5,15 @@ using Microsoft.Extensions.Hosting;
 namespace Kvorum.Client;
 
 /// <summary>Hosted services that run on only one instance of an application.</summary>
+[SuppressMessage("ApiDesign", "RS0026", Justification = "The factory argument tells the overloads apart.")]
 public static class KvorumLeaderServices
 {
+    private const string DefaultPrefix = "leader-services/";
+
     /// <summary>
-    /// Runs a hosted service only while this instance is the leader of the election <c>leader-services/NAME</c>. The
-    /// election uses the client that <c>AddKvorumClient</c> registers. Each time the instance is elected, the service
-    /// is created in a new scope, and it is disposed when that term as leader ends.
+    /// Runs a hosted service only while this instance is the leader of an election, which uses the client that
+    /// <c>AddKvorumClient</c> registers. Each time the instance is elected, the service is created in a new scope, and
+    /// it is disposed when that term as leader ends.
     /// </summary>
     /// <remarks>
     /// <para>If the instance loses its connection to the cluster, the service is told to stop before another instance
@@ -28,12 +31,16 @@ public static class KvorumLeaderServices
     /// <param name="ttl">
     /// How long it takes to replace a failed instance. Default 10 s, at most one day; rounded up to whole seconds.
     /// </param>
+    /// <param name="prefix">
+    /// The election's keys lie under this prefix, followed by the name. It is empty or ends with a slash. Stop all
+    /// instances before changing it, because instances with different prefixes each elect a leader.
+    /// </param>
     public static IServiceCollection AddKvorumLeaderService<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(
-        this IServiceCollection services, string name, TimeSpan? ttl = null)
+        this IServiceCollection services, string name, TimeSpan? ttl = null, string prefix = DefaultPrefix)
         where TService : class, IHostedService =>
         services.AddKvorumLeaderService(
-            name, (provider, _) => ActivatorUtilities.CreateInstance<TService>(provider), ttl);
+            name, (provider, _) => ActivatorUtilities.CreateInstance<TService>(provider), ttl, prefix);
 
     /// <inheritdoc cref="AddKvorumLeaderService{TService}"/>
     /// <param name="create">
@@ -42,11 +49,18 @@ public static class KvorumLeaderServices
     /// </param>
     public static IServiceCollection AddKvorumLeaderService(
         this IServiceCollection services, string name, Func<IServiceProvider, Leadership, IHostedService> create,
-        TimeSpan? ttl = null)
+        TimeSpan? ttl = null, string prefix = DefaultPrefix)
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         ArgumentNullException.ThrowIfNull(create);
+        ArgumentNullException.ThrowIfNull(prefix);
+        if (prefix is [.., not '/'])
+        {
+            throw new ArgumentException(
+                $"Prefix of '{name}': expected a slash at its end, found '{prefix}'.", nameof(prefix));
+        }
+
         if (ttl <= TimeSpan.Zero || ttl > TimeSpan.FromDays(1))
         {
             throw new ArgumentOutOfRangeException(
@@ -60,7 +74,7 @@ public static class KvorumLeaderServices
 
         HostShutdown.AddTo(services);
         return services
-            .AddKeyedSingleton(name, (provider, _) => new LeaderService(provider, name, ttl, create))
+            .AddKeyedSingleton(name, (provider, _) => new LeaderService(provider, name, prefix + name, ttl, create))
             .AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<LeaderService>(name));
     }
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -12,7 +13,7 @@ namespace Kvorum.Client;
 public static class KvorumWorkers
 {
     private const int HandlersMax = 1_000;
-    private const string Trimming = "Reflection over T; trimmed applications pass a serializer.";
+    private const string Trimming = "Reflection over T; trimmed applications pass a JsonTypeInfo.";
     private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
 
     /// <summary>
@@ -53,6 +54,14 @@ public static class KvorumWorkers
         where THandler : class, IQueueHandler<T> => Add<T, THandler>(
             services.AddKvorumQueue(name, serializer, attemptsMax, ttl), name, concurrencyMax, hasSettings: true);
 
+    /// <inheritdoc cref="AddKvorumWorker{T, THandler}(IServiceCollection, string, int, int?, TimeSpan?)"/>
+    public static IServiceCollection AddKvorumWorker<T, [DynamicallyAccessedMembers(Constructors)] THandler>(
+        this IServiceCollection services, string name, JsonTypeInfo<T> type, int concurrencyMax = 1,
+        int? attemptsMax = null, TimeSpan? ttl = null)
+        where T : notnull
+        where THandler : class, IQueueHandler<T> =>
+        services.AddKvorumWorker<T, THandler>(name, new JsonValueSerializer<T>(type), concurrencyMax, attemptsMax, ttl);
+
     /// <summary>
     /// Runs a handler for the items of a queue until the host stops, and stores the last error of each dead letter.
     /// Registers the queue too, unless <c>AddKvorumQueue</c> has. Outages, lost items and failing handlers are logged,
@@ -77,6 +86,13 @@ public static class KvorumWorkers
         where T : notnull
         where THandler : class, IQueueHandler<T> =>
         Add<T, THandler>(services.AddKvorumQueue(name, serializer), name, configure, hasSettings: true);
+
+    /// <inheritdoc cref="AddKvorumWorker{T, THandler}(IServiceCollection, string, Action{QueueWorkerOptions})"/>
+    public static IServiceCollection AddKvorumWorker<T, [DynamicallyAccessedMembers(Constructors)] THandler>(
+        this IServiceCollection services, string name, JsonTypeInfo<T> type, Action<QueueWorkerOptions> configure)
+        where T : notnull
+        where THandler : class, IQueueHandler<T> =>
+        services.AddKvorumWorker<T, THandler>(name, new JsonValueSerializer<T>(type), configure);
 
     /// <summary>
     /// Adds a health check that fails while a worker of <c>AddKvorumWorker</c> cannot work: it is not running, cannot

@@ -11,13 +11,13 @@ namespace Kvorum.Client;
 /// leader.
 /// </summary>
 internal sealed class LeaderService(
-    IServiceProvider provider, string name, TimeSpan? ttl, Func<IServiceProvider, Leadership, IHostedService> create)
-    : BackgroundService
+    IServiceProvider provider, string name, string election, TimeSpan? ttl,
+    Func<IServiceProvider, Leadership, IHostedService> create) : BackgroundService
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
     private readonly LeaderElection _election =
-        new(HostShutdown.Track(provider, provider.GetRequiredService<KvorumClient>()), $"leader-services/{name}", ttl);
+        new(HostShutdown.Track(provider, provider.GetRequiredService<KvorumClient>()), election, ttl);
 
     private readonly ILogger _logger = provider.GetRequiredService<ILoggerFactory>().CreateLogger("Kvorum.Client");
 
@@ -132,7 +132,7 @@ internal sealed class LeaderService(
     /// </summary>
     private async Task RequireAccessAsync(CancellationToken stop)
     {
-        var prefix = $"leader-services/{name}/";
+        var prefix = $"{election}/";
         var noChange = new Transaction().If(Condition.Missing(prefix)).Then(Step.Delete(prefix));
         try
         {

@@ -100,6 +100,10 @@ public sealed partial class KvorumClient
     public Watcher Watch(KeyRange range, WatchOptions? options = null) =>
         new(_invoker, range, options ?? new WatchOptions(), _options.PingInterval);
 
+    /// <summary>Grants a lease that is not renewed, and whose id shows that it serves only this key.</summary>
+    internal Task<long> GrantKeyLeaseAsync(Bytes key, TimeSpan ttl) =>
+        _leases.GrantFixedAsync(KeyLease.Draw(key), ttl, options: null, CancellationToken.None);
+
     /// <summary>
     /// Revokes a key's former lease if a client created it for <see cref="PutOptions.Ttl"/>. Otherwise the unused lease
     /// would occupy the cluster's memory until it expires.

@@ -121,6 +121,43 @@ public sealed class AuthTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_leader_service_with_a_prefix_needs_no_other_permission()
+    {
+        await _root.Auth.EnableAsync();
+        var elected = new TaskCompletionSource<Leadership>();
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        Assert.Throws<ArgumentException>(() => builder.Services.AddKvorumLeaderService<Idle>("a", prefix: "shop"));
+        builder.Services.AddKvorumClient(_alice.Options).AddKvorumLeaderService("billing", Create, prefix: "shop/");
+        using var host = builder.Build();
+
+        await host.StartAsync();
+
+        var key = (await elected.Task.WaitAsync(Wait.Usual)).Key;
+        Assert.StartsWith("shop/billing/", $"{key}", StringComparison.Ordinal);
+        await host.StopAsync();
+
+        Idle Create(IServiceProvider _, Leadership leadership)
+        {
+            elected.TrySetResult(leadership);
+            return new Idle();
+        }
+    }
+
+    [Fact]
+    public async Task A_producer_without_read_permission_enqueues_in_a_transaction_and_in_order()
+    {
+        await _root.Auth.GrantPermissionAsync("shop", PermissionType.Write, KeyRange.Prefix("jobs/"));
+        await _root.Auth.EnableAsync();
+        var queue = new DistributedQueue<int>(_root, "jobs");
+        await queue.EnqueueAsync(1);
+
+        var step = await new DistributedQueue<int>(_alice, "jobs").EnqueueStepAsync(2);
+        await _alice.CommitAsync(new Transaction().Then(Step.Put("shop/order", "paid"), step));
+
+        Assert.Equal([1, 2], await OutboxTests.DrainAsync(queue));
+    }
+
+    [Fact]
     public async Task A_wrong_password_is_logged_once_where_no_call_throws()
     {
         await _root.Auth.EnableAsync();
@@ -174,4 +211,9 @@ public sealed class AuthTests : IAsyncLifetime
         User = user,
         Password = "pässword",
     });
+
+    private sealed class Idle : BackgroundService
+    {
+        protected override Task ExecuteAsync(CancellationToken stoppingToken) => Task.CompletedTask;
+    }
 }

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 
@@ -28,6 +29,30 @@ public sealed class InjectionTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task Every_registration_uses_the_json_metadata_that_it_is_given()
+    {
+        var type = new JsonSerializerOptions(JsonSerializerOptions.Default)
+        {
+            PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseUpper,
+        }.GetTypeInfo<Offer>();
+        await using var services = new ServiceCollection().AddKvorumClient(nodes.Client.Options)
+            .AddKvorumDictionary("metadata/d", type).AddKvorumList("metadata/l", type).AddKvorumSet("metadata/s", type)
+            .AddKvorumQueue("metadata/q0", type).AddKvorumWorker<Offer, Handler>("metadata/q1", type)
+            .AddKvorumWorker<Offer, Handler>("metadata/q2", type, options => options.ConcurrencyMax = 2)
+            .BuildServiceProvider();
+        var offer = new Offer("tea", 2);
+
+        await services.GetRequiredService<DistributedDictionary<Offer>>().SetAsync("tea", offer);
+        await services.GetRequiredService<DistributedList<Offer>>().AppendAsync(offer);
+        await services.GetRequiredService<DistributedSet<Offer>>().AddAsync(offer);
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(
+            i => services.GetRequiredKeyedService<DistributedQueue<Offer>>($"metadata/q{i}").EnqueueAsync(offer)));
+
+        var stored = (await nodes.Client.ListAsync(KeyRange.Prefix("metadata/"))).Items;
+        Assert.Equal(6, stored.Count(item => $"{item}".Contains("\"PRICE\":2", StringComparison.Ordinal)));
+    }
+
+    [Fact]
     public async Task Work_that_a_shutdown_interrupts_is_no_failed_attempt()
     {
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
@@ -44,5 +69,10 @@ public sealed class InjectionTests(ClusterFixture nodes)
         await using var again = await queue.TakeAsync().WaitAsync(Wait.Usual);
         Assert.Equal((2, 1), (again.Value, again.Attempt));
         Assert.Equal(1, Assert.Single(await queue.ReadDeadLettersAsync().ToListAsync()).Value);
+    }
+
+    private sealed class Handler : IQueueHandler<Offer>
+    {
+        public Task HandleAsync(TakenItem<Offer> item, CancellationToken cancellationToken) => Task.CompletedTask;
     }
 }

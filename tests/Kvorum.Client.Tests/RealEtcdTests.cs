@@ -176,6 +176,41 @@ public sealed class RealEtcdTests
         Assert.Equal(1, (await client.GetAsync("once"))?.Version);
     }
 
+    [Theory]
+    [InlineData("3.4")]
+    [InlineData("3.5")]
+    public async Task Typed_keys_updates_expiring_counters_and_the_outbox_work(string version)
+    {
+        using var etcd = await EtcdProcess.StartVersionAsync(version);
+        using var client = new KvorumClient(Options(etcd.ClientUrl));
+
+        await TypedKeyTests.AssertConditionalWritesAsync(client, "typed");
+        await TypedKeyTests.AssertCounterExpiryAsync(client, "counter");
+        await UpdateTurnTests.AssertOneAttemptEachAsync(client, "turns");
+        await OutboxTests.AssertAtomicAsync(client, "atomic");
+        await OutboxTests.AssertOrderAsync(client, "order");
+    }
+
+    [Fact]
+    public async Task An_outbox_transaction_whose_response_is_lost_has_an_unknown_outcome()
+    {
+        using var etcd = await EtcdProcess.StartAsync();
+        using var direct = new KvorumClient(Options(etcd.ClientUrl));
+        using var link = new FrozenLink(etcd.ClientUrl);
+        using var client = new KvorumClient(Options($"{link.Url}"));
+        var queue = new DistributedQueue<int>(direct, "jobs");
+        var step = await new DistributedQueue<int>(client, "jobs").EnqueueStepAsync(1);
+        await client.PutAsync("order", "new");
+        link.DropResponses();
+
+        var commit = client.CommitAsync(new Transaction().Then(Step.Put("order", "paid"), step));
+        Assert.Equal(1, await queue.DequeueAsync().WaitAsync(Wait.Usual));
+        link.Reset();
+
+        await Assert.ThrowsAsync<KvorumOutcomeUnknownException>(() => commit);
+        Assert.Equal((0, 2), (await queue.CountAsync(), (await direct.GetAsync("order"))?.Version));
+    }
+
     [Fact]
     public async Task Keys_leases_locks_snapshots_and_logins_work()
     {

@@ -107,7 +107,9 @@ public sealed class InProcessClientTests
         var error = await Assert.ThrowsAsync<KvorumUnavailableException>(() => app.Services
             .GetRequiredService<KvorumClient>().GetAsync("a", new() { Timeout = TimeSpan.FromSeconds(2) }, Cancel));
 
+        Assert.Contains("The embedded node: ", error.Message, StringComparison.Ordinal);
         Assert.Contains("KvorumOptions.HeartbeatInterval", error.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain(".invalid", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -18,6 +18,23 @@ public sealed class OptionTests
         "KvorumOptions.Name: expected this node's name in KvorumOptions.Members, found nothing.");
 
     [Fact]
+    public async Task A_single_member_with_the_default_name_needs_no_name()
+    {
+        await using var programs = new ProgramSet(1);
+        var builder = ProgramSet.NewBuilder();
+        builder.AddKvorum(options =>
+        {
+            options.DataPath = programs.DataPath;
+            options.Members["node"] = programs.PeerUrl(1);
+        });
+
+        await programs.StartAsync(1, builder.Build());
+
+        var members = await programs.Client(1).ListMembersAsync(new() { Timeout = Until.Patience }, Until.Cancel);
+        Assert.Equal("node", Assert.Single(members).Name);
+    }
+
+    [Fact]
     public async Task A_node_with_others_needs_an_address() => await RefusedAsync(
         options =>
         {

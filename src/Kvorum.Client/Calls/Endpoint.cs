@@ -110,8 +110,8 @@ internal sealed class Endpoint : IDisposable
     public OutageLog Outage { get; } = new();
 
     /// <summary>The endpoint's name in messages: its URL, plus the IP address if one is set.</summary>
-    public string Name => _address is null
-        ? Url.GetLeftPart(UriPartial.Authority)
+    public string Name => Url == KvorumClientOptions.InProcessUrl ? "The embedded node"
+        : _address is null ? Url.GetLeftPart(UriPartial.Authority)
         : $"{Url.GetLeftPart(UriPartial.Authority)} ({_address})";
 
     /// <summary>Makes one attempt at a unary gRPC call.</summary>

@@ -1,7 +1,7 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// A stored value cannot be deserialized as the collection's type. It is left unchanged; overwrite or delete the key.
+/// A stored value cannot be deserialized as the requested type. It is left unchanged; overwrite or delete the key.
 /// </summary>
 public sealed class KvorumUnreadableValueException(string key, long revision, string message, Exception? inner = null)
     : KvorumClientException(message, inner)

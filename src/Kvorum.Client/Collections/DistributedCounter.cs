@@ -6,7 +6,7 @@ namespace Kvorum.Client;
 /// <summary>A 64-bit counter that processes share. Thread-safe.</summary>
 /// <remarks>
 /// <para>Each completed addition counts exactly once, even if nodes fail, and returns the total immediately after it.
-/// Additions of 1 therefore return distinct numbers, which can serve as ids.</para>
+/// Additions of 1 therefore return distinct numbers, which can serve as ids unless the key expires.</para>
 /// <para>After a <see cref="KvorumOutcomeUnknownException"/> or a cancellation, the addition counts either once or not
 /// at all.</para>
 /// <para>The total is stored in one key as decimal text; a missing key is 0. Concurrent additions on one object are
@@ -27,6 +27,7 @@ public sealed class DistributedCounter
 
     private readonly KvorumClient _client;
     private readonly Bytes _key;
+    private readonly TimeSpan? _ttl;
     private readonly Lock _lock = new();
     private List<Addition> _waiting = [];
     private bool _isAdding;
@@ -37,12 +38,18 @@ public sealed class DistributedCounter
     private Reading _last = new(0, 0);
 
     /// <param name="key">The key that stores the total.</param>
-    public DistributedCounter(KvorumClient client, string key)
+    /// <param name="ttl">
+    /// The key's time to live, rounded up to whole seconds; null for no expiry. It starts when an addition creates the
+    /// key, and later additions neither extend nor remove it. After the expiry, the total starts again at 0.
+    /// </param>
+    public DistributedCounter(KvorumClient client, string key, TimeSpan? ttl = null)
     {
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrEmpty(key);
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl ?? TimeSpan.MaxValue, TimeSpan.Zero, nameof(ttl));
         _client = client;
         _key = key;
+        _ttl = ttl;
     }
 
     /// <summary>Adds to the counter. The amount may be negative.</summary>
@@ -90,7 +97,9 @@ public sealed class DistributedCounter
     {
         var reset = new Transaction().Then(Step.Get(_key), Step.Delete(_key));
         var result = await _client.CommitAsync(reset, options: null, cancellationToken).ConfigureAwait(false);
-        return ToReading(result.Steps[0].Item).Number;
+        var before = result.Steps[0].Item;
+        await _client.RevokeDetachedLeaseAsync(_key, before?.LeaseId ?? 0, cancellationToken).ConfigureAwait(false);
+        return ToReading(before).Number;
     }
 
     /// <summary>Commits the pending additions in batches until none is left.</summary>
@@ -130,24 +139,25 @@ public sealed class DistributedCounter
 
     private async Task AddAsync(List<Addition> additions)
     {
+        if (_ttl is not null && _last.Revision == 0)
+        {
+            // Read first, so that a lease is granted only for a key that is missing.
+            _last = ToReading(await _client.GetAsync(_key).ConfigureAwait(false));
+        }
+
         for (var tries = 0; tries < TriesMax; tries++)
         {
             var sum = _last.Number;
             additions.ForEach(addition => addition.AddTo(ref sum));
-            Bytes stored = sum.ToString(CultureInfo.InvariantCulture);
-            var add = new Transaction()
-                .If(_last.IsUnchanged(_key))
-                .Then(Step.Put(_key, stored))
-                .Else(Step.Get(_key));
-            var result = await _client.CommitAsync(add).ConfigureAwait(false);
-            if (result.Succeeded)
+            var writing = _last.Revision == 0 && _ttl is { } ttl
+                ? TryCreateAsync(sum, ttl)
+                : TryWriteAsync(sum, _last.LeaseId);
+            if (await writing.ConfigureAwait(false))
             {
-                _last = new Reading(sum, result.Revision, stored);
                 additions.ForEach(addition => addition.Complete());
                 return;
             }
 
-            _last = ToReading(result.Steps[0].Item);
             if (tries > 0) // Skip the back-off after the first conflict: the cached total may have been stale.
             {
                 var pause = TimeSpan.FromMilliseconds(
@@ -160,6 +170,47 @@ public sealed class DistributedCounter
             $"Counter {_key}: gave up after {TriesMax} write conflicts; nothing was added.");
     }
 
+    /// <summary>
+    /// Creates the key with a lease of its own. After an unknown outcome the lease is left to expire, because revoking
+    /// it could delete additions that have counted.
+    /// </summary>
+    private async Task<bool> TryCreateAsync(long sum, TimeSpan ttl)
+    {
+        var lease = await _client.GrantKeyLeaseAsync(_key, ttl).ConfigureAwait(false);
+        try
+        {
+            if (await TryWriteAsync(sum, lease).ConfigureAwait(false))
+            {
+                return true;
+            }
+        }
+        catch (KvorumRefusedException e) when (e.Reason == "NotFound")
+        {
+            return false; // The lease expired before the write.
+        }
+        catch (KvorumRefusedException)
+        {
+            await _client.RevokeDetachedLeaseAsync(_key, lease, CancellationToken.None).ConfigureAwait(false);
+            throw;
+        }
+
+        await _client.RevokeDetachedLeaseAsync(_key, lease, CancellationToken.None).ConfigureAwait(false);
+        return false;
+    }
+
+    /// <summary>Writes the total if the key is unchanged, and updates the last known total in either case.</summary>
+    private async Task<bool> TryWriteAsync(long sum, long leaseId)
+    {
+        Bytes stored = sum.ToString(CultureInfo.InvariantCulture);
+        var add = new Transaction()
+            .If(_last.IsUnchanged(_key))
+            .Then(Step.Put(_key, stored, leaseId))
+            .Else(Step.Get(_key));
+        var result = await _client.CommitAsync(add).ConfigureAwait(false);
+        _last = result.Succeeded ? new Reading(sum, result.Revision, stored, leaseId) : ToReading(result.Steps[0].Item);
+        return result.Succeeded;
+    }
+
     private Reading ToReading(KeyValue? found)
     {
         if (found is null)
@@ -169,7 +220,7 @@ public sealed class DistributedCounter
 
         return long.TryParse(
             found.Value.Span, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
-            ? new Reading(number, found.ModRevision, found.Value)
+            ? new Reading(number, found.ModRevision, found.Value, found.LeaseId)
             : throw new KvorumUnreadableValueException(
                 $"{_key}", found.ModRevision,
                 $"Key {_key}: expected a 64-bit integer, found '{found.Text}'.");
@@ -177,7 +228,7 @@ public sealed class DistributedCounter
 
     /// <param name="Revision">The key's mod revision; 0 if it does not exist.</param>
     /// <param name="Stored">The key's exact value.</param>
-    private readonly record struct Reading(long Number, long Revision, Bytes Stored = default)
+    private readonly record struct Reading(long Number, long Revision, Bytes Stored = default, long LeaseId = 0)
     {
         /// <summary>
         /// Returns the transaction conditions that check that the key is unchanged. They compare the value as well as

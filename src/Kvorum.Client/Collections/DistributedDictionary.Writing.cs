@@ -55,6 +55,28 @@ public sealed partial class DistributedDictionary<TValue>
         return revision;
     }
 
+    /// <summary>Like <see cref="SetAsync"/> without an expiry, but only if the key has the given revision.</summary>
+    /// <param name="revision">
+    /// The <see cref="StoredValue{TValue}.Revision"/> that <see cref="ReadAsync"/> returned, as from an HTTP
+    /// <c>If-Match</c> header; 0 if the key must not exist.
+    /// </param>
+    /// <returns>The key's new revision; null if the key had another revision, and nothing was written.</returns>
+    public async Task<long?> TrySetAsync(
+        string key, TValue value, long revision, CancellationToken cancellationToken = default)
+    {
+        var at = At(key);
+        var left = _copy.Snapshot.Values.GetValueOrDefault(key)?.LeaseId ?? 0;
+        var written = await _client.TryPutAsync(at, _codec.Encode(value), revision, leaseId: 0, cancellationToken)
+            .ConfigureAwait(false);
+        if (written is not null)
+        {
+            await _client.RevokeDetachedLeaseAsync(at, left, cancellationToken).ConfigureAwait(false);
+            await MakeVisibleAsync(written.Value, hasEvent: true, cancellationToken).ConfigureAwait(false);
+        }
+
+        return written;
+    }
+
     /// <summary>
     /// Removes a key. Completes when the removal is durable on a majority and visible in the local copy.
     /// </summary>
@@ -117,7 +139,7 @@ public sealed partial class DistributedDictionary<TValue>
 
     /// <summary>
     /// Atomically updates a value by compare-and-swap, and retries if another writer changes it first. The key keeps
-    /// its expiry.
+    /// its expiry. Concurrent updates of one key through this object take turns, and each has its own revision.
     /// </summary>
     /// <param name="change">Computes the new value. It runs once per attempt, so it must have no side effects.</param>
     /// <returns>The value written.</returns>
@@ -207,23 +229,41 @@ public sealed partial class DistributedDictionary<TValue>
         string key, Func<StoredValue<TValue>?, TValue> next, CancellationToken cancellationToken)
     {
         var at = At(key);
+        using var turn = await _turns.TakeAsync(key, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            var (value, revision) = await SwapAsync(at, next, turn, cancellationToken).ConfigureAwait(false);
+            await MakeVisibleAsync(revision, hasEvent: true, cancellationToken).ConfigureAwait(false);
+            return value;
+        }
+        catch (KvorumClientException e) when (e is KvorumUnavailableException or KvorumOutcomeUnknownException)
+        {
+            turn.EndAfterOutage(e);
+            throw;
+        }
+    }
+
+    /// <summary>Repeats a read and a conditional write until the write succeeds, and then ends the turn.</summary>
+    private async Task<(TValue Value, long Revision)> SwapAsync(
+        Bytes at, Func<StoredValue<TValue>?, TValue> next, UpdateTurns.Turn turn, CancellationToken cancellationToken)
+    {
+        ObjectDisposedException.ThrowIf(Volatile.Read(ref _isDisposed) != 0, this);
         for (var update = 1; update <= UpdatesMax; update++)
         {
+            var began = _client.Time.GetTimestamp();
             var found = await _client.GetAsync(at, options: null, cancellationToken).ConfigureAwait(false);
-            var value = next(found is null ? null : _codec.Decode(found));
-            var replace = new Transaction()
-                .If(Condition.ModRevision(at, found?.ModRevision ?? 0))
-                .Then(Step.Put(at, _codec.Encode(value), found?.LeaseId ?? 0));
-            var done = await _client.CommitAsync(replace, options: null, cancellationToken).ConfigureAwait(false);
-            if (done.Succeeded)
+            var value = turn.Run(() => next(found is null ? null : _codec.Decode(found)));
+            var written = await _client
+                .TryPutAsync(at, _codec.Encode(value), found?.ModRevision ?? 0, found?.LeaseId ?? 0, cancellationToken)
+                .ConfigureAwait(false);
+            if (written is { } revision)
             {
-                await MakeVisibleAsync(done.Revision, hasEvent: true, cancellationToken).ConfigureAwait(false);
-                return value;
+                turn.EndAfterWrite(_client.Time.GetElapsedTime(began));
+                return (value, revision);
             }
 
             var pauseMs = Random.Shared.Next(Math.Min(1 << Math.Min(update, 10), UpdatePauseMsMax));
-            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), _client.Options.Time, cancellationToken)
-                .ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), _client.Time, cancellationToken).ConfigureAwait(false);
         }
 
         throw new KvorumContentionException(

@@ -37,6 +37,7 @@ public sealed partial class DistributedDictionary<TValue>
     private readonly DictionaryCodec<TValue> _codec;
     private readonly DictionaryCopy<TValue> _copy;
     private readonly RefreshPolicy _policy;
+    private readonly UpdateTurns _turns;
     private readonly CancellationTokenSource _stop = new();
     private readonly SemaphoreSlim _refreshing = new(1);
     private Task _following = Task.CompletedTask;
@@ -50,6 +51,7 @@ public sealed partial class DistributedDictionary<TValue>
         _codec = codec;
         _copy = new DictionaryCopy<TValue>(client, codec);
         _policy = policy;
+        _turns = new UpdateTurns(client.Time, client.Options.Timeout);
     }
 
     /// <summary>The prefix of the dictionary's keys in the cluster, without the trailing slash.</summary>

@@ -119,6 +119,24 @@ public sealed class DistributedQueue<T>
     }
 
     /// <summary>
+    /// Returns a step that enqueues the item, so that one transaction makes a write and enqueues its job, or does
+    /// neither. The item follows every item that was enqueued before this call.
+    /// </summary>
+    /// <example>
+    /// <code>
+    /// await orders.CommitAsync(new Transaction()
+    ///     .If(orders.IsMissing("17"))
+    ///     .Then(orders.SetStep("17", order), await mails.EnqueueStepAsync(confirmation)));
+    /// </code>
+    /// </example>
+    /// <remarks>
+    /// This call reads the end of the queue, and writes nothing. Get a new step for each job: a step that is committed
+    /// twice may enqueue one item or two. It can be used again after a transaction whose conditions failed.
+    /// </remarks>
+    public Task<Step> EnqueueStepAsync(T item, CancellationToken cancellationToken = default) =>
+        _writer.AppendStepAsync(_codec.Encode(item), cancellationToken);
+
+    /// <summary>
     /// Removes and returns the first item, waiting while the queue is empty or unavailable. Delivers at most once.
     /// </summary>
     /// <exception cref="KvorumOutcomeUnknownException">A removal got no response; an item may be lost.</exception>

@@ -57,6 +57,15 @@ internal static class JsonReflection
 
     [RequiresUnreferencedCode(Reason)]
     [RequiresDynamicCode(Reason)]
+    public static JsonTypeInfo<T> TypeOf<T>()
+    {
+        var options = Web();
+        options.MakeReadOnly(); // Only read-only options cache their metadata.
+        return options.GetTypeInfo<T>();
+    }
+
+    [RequiresUnreferencedCode(Reason)]
+    [RequiresDynamicCode(Reason)]
     public static JsonSerializerOptions Web() =>
         _web ??= new(JsonSerializerDefaults.Web) { TypeInfoResolver = JsonSerializerOptions.Default.TypeInfoResolver };
 }

@@ -78,6 +78,20 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys, QueueWork
         }
     }
 
+    /// <summary>Returns a step that enqueues the value behind the items that the queue has now.</summary>
+    public async Task<Step> AppendStepAsync(Bytes value, CancellationToken cancellationToken)
+    {
+        if (await ReadStampAsync(cancellationToken).ConfigureAwait(false) is not { } stamp)
+        {
+            // A condition would need read permission.
+            return Step.Put(KeyOf(Guid.NewGuid().ToString("N"), 0), value);
+        }
+
+        // A second commit must not rewrite the item, because the key's version counts its attempts.
+        var key = KeyOf(Draw(stamp), 0);
+        return Step.Run(new Transaction().If(Condition.Missing(key)).Then(Step.Put(key, value)));
+    }
+
     /// <summary>Moves a dead-letter item back into the queue.</summary>
     /// <returns>False if the item was already requeued or deleted.</returns>
     public async Task<bool> RequeueAsync(KeyValue letter, CancellationToken cancellationToken)

@@ -1,3 +1,6 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization.Metadata;
+
 namespace Kvorum.Client;
 
 /// <summary>
@@ -44,6 +47,18 @@ public static class ClientTokenOverloads
         this KvorumClient client, Bytes key, CancellationToken cancellationToken) =>
         client.GetAsync(key, cancellationToken: cancellationToken);
 
+    /// <inheritdoc cref="KvorumClient.GetJsonAsync{T}(Bytes, ReadOptions, CancellationToken)"/>
+    [RequiresUnreferencedCode(JsonReflection.Reason)]
+    [RequiresDynamicCode(JsonReflection.Reason)]
+    public static Task<StoredValue<T>?> GetJsonAsync<T>(
+        this KvorumClient client, Bytes key, CancellationToken cancellationToken)
+        where T : notnull => client.GetJsonAsync<T>(key, options: null, cancellationToken);
+
+    /// <inheritdoc cref="KvorumClient.GetJsonAsync{T}(Bytes, JsonTypeInfo{T}, ReadOptions, CancellationToken)"/>
+    public static Task<StoredValue<T>?> GetJsonAsync<T>(
+        this KvorumClient client, Bytes key, JsonTypeInfo<T> type, CancellationToken cancellationToken)
+        where T : notnull => client.GetJsonAsync(key, type, options: null, cancellationToken);
+
     /// <inheritdoc cref="KvorumClient.GrantFixedLeaseAsync"/>
     public static Task<long> GrantFixedLeaseAsync(
         this KvorumClient client, TimeSpan ttl, CancellationToken cancellationToken) =>
@@ -83,6 +98,18 @@ public static class ClientTokenOverloads
     public static Task<long> PutAsync(
         this KvorumClient client, Bytes key, Bytes value, CancellationToken cancellationToken) =>
         client.PutAsync(key, value, cancellationToken: cancellationToken);
+
+    /// <inheritdoc cref="KvorumClient.PutJsonAsync{T}(Bytes, T, PutOptions, CancellationToken)"/>
+    [RequiresUnreferencedCode(JsonReflection.Reason)]
+    [RequiresDynamicCode(JsonReflection.Reason)]
+    public static Task<long> PutJsonAsync<T>(
+        this KvorumClient client, Bytes key, T value, CancellationToken cancellationToken)
+        where T : notnull => client.PutJsonAsync(key, value, options: null, cancellationToken);
+
+    /// <inheritdoc cref="KvorumClient.PutJsonAsync{T}(Bytes, T, JsonTypeInfo{T}, PutOptions, CancellationToken)"/>
+    public static Task<long> PutJsonAsync<T>(
+        this KvorumClient client, Bytes key, T value, JsonTypeInfo<T> type, CancellationToken cancellationToken)
+        where T : notnull => client.PutJsonAsync(key, value, type, options: null, cancellationToken);
 
     /// <inheritdoc cref="KvorumClient.RenewLeaseAsync"/>
     public static Task<TimeSpan?> RenewLeaseAsync(

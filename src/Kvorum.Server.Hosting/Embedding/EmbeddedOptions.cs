@@ -39,7 +39,7 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
     /// </exception>
     public static ServerOptions Of(KvorumOptions options, string key, string root)
     {
-        var others = options.Members.Where(member => member.Key != options.Name).ToArray();
+        var others = options.Members.Where(member => member.Key != (options.Name ?? NameAlone)).ToArray();
         var name = options.Name ?? (key.Length > 0 ? key : others.Length == 0 ? NameAlone : "");
         if (name.Length == 0)
         {
