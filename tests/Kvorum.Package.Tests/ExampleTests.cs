@@ -17,8 +17,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
 
     private static readonly string[] NodeUsings =
     [
-        "using Kvorum.Node;", "using Kvorum.Server;", "using Kvorum.Testing;",
-        "using Microsoft.AspNetCore.Server.Kestrel.Core;",
+        "using Kvorum.Client;", "using Kvorum.Node;", "using Kvorum.Server;", "using Kvorum.Testing;",
     ];
 
     /// <summary>The frameworks that users of the integrations already have.</summary>
@@ -100,7 +99,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
         var lines = example.Split('\n');
         var isAppHost = example.Contains("builder.AddDotnetProject(", StringComparison.Ordinal);
         var isNode = NodePages.Any(start => page.StartsWith(start, StringComparison.Ordinal))
-            || (page == "README.md" && example.Contains("IKvorum", StringComparison.Ordinal));
+            || (page == "README.md" && example.Contains("builder.AddKvorum()", StringComparison.Ordinal));
         var usings = lines.Where(line => Using().IsMatch(line))
             .Concat(isAppHost ? ["using Aspire.Hosting;"] : isNode ? NodeUsings : ClientUsings)
             .Distinct();
