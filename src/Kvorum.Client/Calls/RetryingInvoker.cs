@@ -459,8 +459,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
 
     private Task<Attempt<Protocol.Etcd.TxnResponse>> SendInvalidStampAsync(
         Endpoint endpoint, FailoverStep step, CancellationToken cancellationToken) =>
-        Login.AttemptAsync(endpoint, step.Limit, isLocal: false, (token, left) =>
-            endpoint.CallUnaryAsync(EtcdMethods.Txn, OpeningBody, new("0", 0), token, left, _ => { }, cancellationToken),
+        Login.AttemptAsync(
+            endpoint, step.Limit, isLocal: false,
+            (token, left) => endpoint.CallUnaryAsync(
+                EtcdMethods.Txn, OpeningBody, new("0", 0), token, left, _ => { }, cancellationToken),
             cancellationToken);
 
     private static bool ChecksStamps(Attempt<Protocol.Etcd.TxnResponse> probe) =>
