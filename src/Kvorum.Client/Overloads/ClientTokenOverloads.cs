@@ -174,6 +174,12 @@ public static class ClientTokenOverloads
         this DistributedList<T> list, CancellationToken cancellationToken)
         where T : notnull => list.FollowAsync(cancellationToken: cancellationToken);
 
+    /// <summary>Runs a handler for one item at a time, until the token is cancelled.</summary>
+    public static Task ProcessAsync<T>(
+        this DistributedQueue<T> queue, Func<TakenItem<T>, CancellationToken, Task> handler,
+        CancellationToken cancellationToken)
+        where T : notnull => queue.ProcessAsync(handler, concurrencyMax: 1, cancellationToken);
+
     /// <inheritdoc cref="TakenItem{T}.CompleteAsync"/>
     public static Task CompleteAsync<T>(this TakenItem<T> taken, CancellationToken cancellationToken) =>
         taken.CompleteAsync(cancellationToken: cancellationToken);
