@@ -1,8 +1,6 @@
 using Kvorum.Node;
 using Kvorum.Server.Archive;
 using Kvorum.Server.Dashboard;
-using Kvorum.Server.Lab;
-using Kvorum.Server.Mirror;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
 
@@ -85,7 +83,7 @@ internal sealed partial class KvorumServer
     {
         var logger = loggers.CreateLogger<KvorumServer>();
         var recording = new Recording(options.Name, time);
-        var lab = options.Lab is null ? null : new FaultLab(options, recording, jobs, logger, time);
+        var lab = options.Feature<ILabFactory>()?.Create(options, recording, jobs, logger, time);
         var exchange = new IdentityExchange(options, metadata);
         var host = new NodeHost(
             options, () => OpenNode(options, metadata, held, tls, exchange, recording, lab, jobs, loggers, time))
@@ -97,10 +95,12 @@ internal sealed partial class KvorumServer
         exchange.Status = () => host.Node.Status;
         _ = host.Node.WaitForAsync(exchange.Observe);
         var context = NewContext(options, metadata, host, tls, recording, audit, jobs, loggers, time);
-        lab?.Begin(context, new LabNode(lab, host, context, logger));
-        var mirror = RedisMirror.Of(context, loggers);
-        var backups = BackupSchedule.Of(context, logger);
+        lab?.Begin(context, host);
+        IFeature?[] added =
+            [.. options.Features.OfType<IFeatureFactory>().Select(factory => factory.Create(context, loggers)), lab];
         var archiver = Archiver.Of(context, () => host.Node, logger);
+        IFeature?[] builtIn =
+            [BackupFeature.Of(context, logger), archiver is null ? null : new ArchiveFeature(archiver)];
         var watch = new MembershipMonitor(
             context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), tls.Peers, logger, time);
         watch.Addresses.Follow(host.Node);
@@ -108,7 +108,7 @@ internal sealed partial class KvorumServer
         var identity = new IdentityMonitor(context, metadata, exchange, tls.Peers, watch.Removal.End);
         identity.Start(jobs);
         var loss = mayLackData ? new LostData(context, archiver?.Store) : null;
-        var sources = NewSources(options, host, tls, mirror, backups, archiver, identity, loss);
+        var sources = NewSources(options, host, tls, added, builtIn, identity, loss);
         var selfCheck = new SelfCheck(context, sources, [tls.Clients, tls.Peers], logger);
         var clients = options.ListenClientUrls.Count == 0
             ? null
@@ -131,7 +131,7 @@ internal sealed partial class KvorumServer
                     .ConfigureAwait(false);
             }
 
-            server.StartJobs(backups, mirror, archiver);
+            server.StartJobs();
             server.LogUrls(options);
             return server;
         }
@@ -161,17 +161,16 @@ internal sealed partial class KvorumServer
     }
 
     private static StatusSources NewSources(
-        ServerOptions options, NodeHost host, ServerTls tls, RedisMirror? mirror, BackupSchedule? backups,
-        Archiver? archiver, IdentityMonitor identity, LostData? loss) =>
+        ServerOptions options, NodeHost host, ServerTls tls, IFeature?[] added, IFeature?[] builtIn,
+        IdentityMonitor identity, LostData? loss) =>
         new(() => DataDisk.FreeBytes(options.DataPath))
         {
             TlsChecks = tls.Checks,
             BytesSent = () => host.Transport.BytesSent,
             OutgoingFramesDropped = () => host.Transport.FramesDropped,
             PeerTraffic = () => host.Transport.Traffic,
-            Mirror = mirror?.Publisher,
-            Backup = () => backups?.Status(),
-            Archive = () => archiver?.Status(),
+            Added = [.. added.OfType<IFeature>()],
+            BuiltIn = [.. builtIn.OfType<IFeature>()],
             Splits = () => [.. identity.Findings, .. loss?.Findings ?? []],
             Marks = () => host.Node.Marks,
         };
@@ -182,7 +181,7 @@ internal sealed partial class KvorumServer
     /// </summary>
     private static NodeHost.Parts OpenNode(
         ServerOptions options, MemberMetadata metadata, StartLock held, ServerTls tls, IdentityExchange exchange,
-        Recording recording, FaultLab? lab, JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
+        Recording recording, ILab? lab, JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
     {
         var transport = new PeerTransport(
             new PeerTransportOptions
@@ -203,14 +202,14 @@ internal sealed partial class KvorumServer
         {
             PeerUrl = MemberUrl.Stored(MemberUrl.OwnPeerUrl(options)),
             Recording = recording,
-            Lab = lab?.Disk.Lab,
+            Lab = lab?.Disk,
             TakeOverLock = held.HandOver,
         };
         var node = KvorumNode.Open(settings, lab?.Wrap(transport) ?? transport, lab?.Clock ?? time, loggers);
         return new(node, transport, Listeners.BuildPeers(options.ListenPeerUrls, transport, loggers));
     }
 
-    private void StartJobs(BackupSchedule? backups, RedisMirror? mirror, Archiver? archiver)
+    private void StartJobs()
     {
         var jobs = _context.Jobs;
         var gate = _context.Gate;
@@ -218,9 +217,11 @@ internal sealed partial class KvorumServer
         jobs.Start(Job.DashboardMetrics, new MetricsRecorder(_context, Sources).RunAsync);
         jobs.Start(Job.AuthMonitor, stop => gate.Monitor.RunAsync(jobs, stop));
         jobs.Start(Job.AuditFlush, gate.Audit is { } audit ? audit.RunAsync : null);
-        jobs.Start(Job.ScheduledBackup, backups is null ? null : backups.RunAsync);
-        jobs.Start(Job.Mirror, mirror is null ? null : mirror.RunAsync);
-        jobs.Start(Job.Archive, archiver is null ? null : archiver.RunAsync);
+        foreach (var feature in Sources.Features)
+        {
+            feature.Start(jobs);
+        }
+
         jobs.Start(Job.SelfCheck, SelfCheck.RunAsync);
         jobs.Start(Job.ReplicaComparison, SelfCheck.Replicas.RunAsync);
         jobs.Start(Job.MembershipWatch, _watch.RunAsync);

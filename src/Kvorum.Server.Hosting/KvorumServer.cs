@@ -1,6 +1,5 @@
 using Kvorum.Node;
 using Kvorum.Server.Dashboard;
-using Kvorum.Server.Lab;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
@@ -56,8 +55,6 @@ internal sealed partial class KvorumServer : IAsyncDisposable
 
     internal RouteTable Routes { get; }
 
-    internal FaultLab? Lab => _host.Lab;
-
     internal PeerTransport Transport => _host.Transport;
 
     /// <summary>
@@ -69,7 +66,7 @@ internal sealed partial class KvorumServer : IAsyncDisposable
     /// Completes when the node stops, and faults with the cause if it stops on an error. It does not complete when the
     /// fault-injection lab stops the node.
     /// </summary>
-    public Task Stopped => _host.Lab?.Node.Stopped ?? Node.Stopped;
+    public Task Stopped => _host.Lab?.Stopped ?? Node.Stopped;
 
     /// <summary>
     /// Completes with an explanatory message when this node is removed from its cluster, when its cluster has been
@@ -122,7 +119,7 @@ internal sealed partial class KvorumServer : IAsyncDisposable
     internal IReadOnlyList<Uri> BoundUrls(IReadOnlyList<Uri> urls) =>
         _clients is null ? [] : Listeners.UrlsOf(_clients, urls);
 
-    internal RequestDelegate BuildRoutes(IServiceProvider services) => Routes.Build(services, Lab);
+    internal RequestDelegate BuildRoutes(IServiceProvider services) => Routes.Build(services);
 
     private async Task StopOnceAsync()
     {
@@ -145,7 +142,7 @@ internal sealed partial class KvorumServer : IAsyncDisposable
 
     private async Task CloseNodeAsync()
     {
-        if (_host.Lab is not { } lab || await lab.Node.LeaveAsync().ConfigureAwait(false))
+        if (_host.Lab is not { } lab || await lab.LeaveAsync().ConfigureAwait(false))
         {
             await _host.CloseAsync(ServerLimits.LeadershipTransferTimeout).ConfigureAwait(false);
         }

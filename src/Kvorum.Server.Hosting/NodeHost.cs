@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Kvorum.Node;
-using Kvorum.Server.Lab;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
@@ -16,7 +15,7 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
     private volatile Parts? _parts;
 
     /// <summary>The fault-injection lab; null unless it is enabled.</summary>
-    public FaultLab? Lab { get; init; }
+    public ILab? Lab { get; init; }
 
     /// <summary>Serves other members' requests on the peer port. Set it before listening.</summary>
     public RequestDelegate MemberRoutes { get; set; } = PortFilter.NotServedAsync;

@@ -8,7 +8,7 @@ namespace Kvorum.Server;
 /// <summary>What the peer port serves over HTTP: the few requests that members need from each other.</summary>
 internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, ILoggerFactory loggers)
 {
-    private readonly Lazy<RestApi> _rest = new(() => new(context.Gate, routes.RestRoutes(lab: null), loggers));
+    private readonly Lazy<RestApi> _rest = new(() => new(context.Gate, routes.RestRoutes(), loggers));
     private readonly RequestDelegate _metrics = routes.MetricsRoute().Handler;
 
     public Task HandleAsync(HttpContext http) => (http.Request.Method, PathOf(http)) switch

@@ -2,8 +2,6 @@ using System.Collections.Frozen;
 using Kvorum.Node;
 using Kvorum.Server.Dashboard;
 using Kvorum.Server.Etcd;
-using Kvorum.Server.Lab;
-using Kvorum.Server.Mirror;
 using Kvorum.Server.Rest;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -29,7 +27,7 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
     /// ASP.NET Core's endpoint routing, because in an embedding application that routing has already run, to select
     /// this handler.
     /// </summary>
-    public RequestDelegate Build(IServiceProvider services, FaultLab? lab)
+    public RequestDelegate Build(IServiceProvider services)
     {
         var loggers = services.GetRequiredService<ILoggerFactory>();
         var app = new ApplicationBuilder(services);
@@ -38,7 +36,7 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
         app.UseEtcd(context, health, loggers.CreateLogger<RouteTable>());
         var fixedRoutes = MonitoringRoutes().Append(EtcdVersion.Route).ToFrozenDictionary(
             route => route.Path, route => route.Handler, StringComparer.OrdinalIgnoreCase);
-        var rest = new RestApi(context.Gate, RestRoutes(lab), loggers);
+        var rest = new RestApi(context.Gate, RestRoutes(), loggers);
         app.Run(http => HandleFixed(http) ?? rest.HandleAsync(http));
         var all = app.Build();
         return context.Options.ClientPort.MetricsUrls.Count == 0
@@ -56,9 +54,10 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
     /// <summary>
     /// Returns the REST routes of all features. The key routes come first, because templates are tried in order.
     /// </summary>
-    public RestRoute[] RestRoutes(FaultLab? lab)
+    public RestRoute[] RestRoutes()
     {
         var dashboard = new DashboardRoutes(context, pages);
+        RestRoute[] ofFeatures = [.. sources.Features.SelectMany(feature => feature.Routes())];
         return
         [
             .. KeyRoutes.Routes(),
@@ -76,13 +75,13 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
             .. new LockRoutes(sources.Marks, context.Time).Routes(),
             .. new UpgradeRoutes(context.Members).Routes(),
             .. new MigrationRoutes(context).Routes(),
-            .. new MirrorRoutes(sources.Mirror).Routes(),
             .. new StatusRoutes(context, sources, health).Routes(dashboard.GetPageAsync),
             .. new BackupsRoute(context, () => StatusRoutes.OwnReport(context, sources, health())).Routes(),
             .. new NodesRoute(context, () => StatusRoutes.OwnReport(context, sources, health())).Routes(),
             .. dashboard.Routes(),
             .. OpenApiDocument.Routes(),
-            .. LabRoutes.Routes(lab is null ? null : new(lab, new Origins(context), context.NewMemberClient())),
+            .. ofFeatures,
+            .. AbsentRoutes.All.ExceptBy(ofFeatures.Select(route => route.Template), route => route.Template),
 
             // GET and HEAD of the monitoring routes are handled before the REST router. They are listed here only so
             // that responses to other methods get an Allow header.

@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Archive;
 
 namespace Kvorum.Server;
 
@@ -44,7 +45,8 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
 
     /// <summary>Returns the bytes that a snapshot would replace, without the log that a setting asks to keep.</summary>
     public static long ReplaceableBytes(long snapshotBytes, long logBytes, ServerOptions options) => snapshotBytes
-        + (options.SnapshotLogBytes > ServerOptions.Defaults.SnapshotLogBytes && logBytes < options.SnapshotLogBytes
+        + (options.Node.SnapshotLogBytes > ServerOptions.Defaults.Node.SnapshotLogBytes
+            && logBytes < options.Node.SnapshotLogBytes
             ? 0
             : logBytes);
 
@@ -60,7 +62,7 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
 
     /// <summary>Whether the new files fit beside the old ones, and the log can still grow.</summary>
     public static bool HasRoom(long? freeBytes, long neededBytes, ServerOptions options) =>
-        freeBytes is null || freeBytes >= neededBytes + (2 * options.WalSegmentBytes);
+        freeBytes is null || freeBytes >= neededBytes + (2 * options.Node.WalSegmentBytes);
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -94,7 +96,7 @@ internal sealed class SpaceReturn(ServerContext context, StatusSources sources)
         var isDue = files.BelongToEngine
             ? IsMergeDue(status.EngineBytes, needed)
             : IsSnapshotDue(ReplaceableBytes(snapshotBytes, logBytes, context.Options), needed)
-                && !IsLogNeeded(status, _committed, sources.Archive());
+                && !IsLogNeeded(status, _committed, sources.Feature<ArchiveFeature>()?.Status);
         var hasRoom = !status.IsDiskFull && HasRoom(sources.DiskFreeBytes, needed, context.Options);
 
         // Files can stay large, as while a backup reads them. So try only in the 1st, 2nd, 4th, 8th... window.

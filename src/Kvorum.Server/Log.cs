@@ -50,11 +50,6 @@ internal static partial class Log
     [LoggerMessage(2013, LogLevel.Warning, "Cannot join through {Url} yet: {Reason} Retrying.")]
     public static partial void JoinFailed(this ILogger logger, Uri url, string reason);
 
-    [LoggerMessage(2014, LogLevel.Warning,
-        "Ignoring the changed initial cluster setting: the data directory of node {Name} already belongs to cluster "
-        + "{Cluster}.")]
-    public static partial void InitialClusterIgnored(this ILogger logger, string name, string cluster);
-
     [LoggerMessage(2015, LogLevel.Error, "Removed: {Message}")]
     public static partial void WasRemoved(this ILogger logger, string message);
 
@@ -68,9 +63,6 @@ internal static partial class Log
     [LoggerMessage(2130, LogLevel.Information,
         "Sending to peer {Peer} on a connection that it opened, until this node can connect to it.")]
     public static partial void SendsInReverse(this ILogger logger, string peer);
-
-    [LoggerMessage(2131, LogLevel.Information, "Node {OldName} is now named {Name}.")]
-    public static partial void Renamed(this ILogger logger, string oldName, string name);
 
     [LoggerMessage(2132, LogLevel.Warning, "Closed the connection with {Party}: {Reason}.")]
     public static partial void TrustEnded(this ILogger logger, string party, string reason);
@@ -103,10 +95,6 @@ internal static partial class Log
     [LoggerMessage(2120, LogLevel.Warning, "Refused a request from {From}: {Reason}.")]
     public static partial void RequestRefused(this ILogger logger, string from, string reason);
 
-    [LoggerMessage(2121, LogLevel.Warning,
-        "Mirror {Target}: cannot record its location in the data directory: {Reason}")]
-    public static partial void MirrorClaimNotSaved(this ILogger logger, string target, string reason);
-
     [LoggerMessage(2035, LogLevel.Warning,
         "--{Option}: {Url} is unencrypted, as permitted by --allow-insecure: anyone on that network can read and "
         + "write.")]
@@ -120,80 +108,12 @@ internal static partial class Log
         + "--{Flag}.")]
     public static partial void PeersUnchecked(this ILogger logger, Uri url, string flag);
 
-    [LoggerMessage(2050, LogLevel.Error,
-        "Node '{Name}' has stopped; the host application continues without it until restarted: {Reason}")]
-    public static partial void EmbeddedNodeEnded(this ILogger logger, string name, string reason);
-
-    [LoggerMessage(2051, LogLevel.Error, "Node '{Name}' did not close cleanly after it stopped.")]
-    public static partial void EmbeddedNodeNotClosed(this ILogger logger, Exception error, string name);
-
     [LoggerMessage(2059, LogLevel.Error, "A watch's callback failed. It is not called again before the next Take.")]
     public static partial void WatchCallbackFailed(this ILogger logger, Exception error);
-
-    [LoggerMessage(2052, LogLevel.Information, "Waiting for a majority of the cluster's members: {Reason}")]
-    public static partial void WaitingForQuorum(this ILogger logger, string reason);
-
-    [LoggerMessage(2053, LogLevel.Warning,
-        "Node '{Name}' has no data in {Path}. Unless another member has some, the cluster starts empty. After its "
-        + "first start, keep that directory on a persistent disk and set --initial-cluster-state existing.")]
-    public static partial void EmbeddedNodeIsEmpty(this ILogger logger, string name, string path);
 
     [LoggerMessage(2011, LogLevel.Warning,
         "Too many unknown peers ({Count}); closed a connection from {From}.")]
     public static partial void TooManyGuests(this ILogger logger, int count, string from);
-
-    [LoggerMessage(2060, LogLevel.Warning,
-        "--lab: {Callers} can inject faults into this node. Do not use it for important data.")]
-    public static partial void HasLab(this ILogger logger, string callers);
-
-    [LoggerMessage(2061, LogLevel.Warning, "Cannot send the lab's faults to node {Name}: {Reason}")]
-    public static partial void LabNewsRefused(this ILogger logger, string name, string reason);
-
-    [LoggerMessage(2062, LogLevel.Error, "The lab could not restart node {Name}: {Reason}")]
-    public static partial void LabNodeNotOpened(this ILogger logger, string name, string reason);
-
-    [LoggerMessage(2063, LogLevel.Warning, "Node {Name} did not close cleanly after the lab stopped it.")]
-    public static partial void LabNodeNotClosed(this ILogger logger, Exception error, string name);
-
-    [LoggerMessage(2070, LogLevel.Information,
-        "Mirror {Target}: starting a full sync ({Keys}) and removing keys that are not in the cluster ({Removed}).")]
-    public static partial void MirrorFills(this ILogger logger, string target, string keys, string removed);
-
-    [LoggerMessage(2071, LogLevel.Information, "Mirror {Target}: {Done} of {Keys} written.")]
-    public static partial void MirrorProgress(this ILogger logger, string target, long done, string keys);
-
-    [LoggerMessage(2072, LogLevel.Information,
-        "Mirror {Target} is in sync: {Keys} at revision {Revision}, after {Seconds:0.0} s.")]
-    public static partial void MirrorIsWhole(
-        this ILogger logger, string target, string keys, long revision, double seconds);
-
-    [LoggerMessage(2073, LogLevel.Information, "Mirror {Target}: resuming from revision {Revision}.")]
-    public static partial void MirrorContinues(this ILogger logger, string target, long revision);
-
-    [LoggerMessage(2074, LogLevel.Warning,
-        "Mirror {Target}: repaired {Keys} changed by another client. For '{Key}', found {Found}. Only the mirror "
-        + "should write there.")]
-    public static partial void MirrorRepaired(
-        this ILogger logger, string target, string keys, string key, string found);
-
-    [LoggerMessage(2075, LogLevel.Warning,
-        "Mirror {Target}: removed {Keys} created by another client, such as '{Key}'. Only the mirror should write "
-        + "there.")]
-    public static partial void MirrorRemoved(this ILogger logger, string target, string keys, string key);
-
-    [LoggerMessage(2076, LogLevel.Warning, "Mirror {Target}: {Reason}. Retrying in the background.")]
-    public static partial void MirrorWaits(this ILogger logger, string target, string reason);
-
-    [LoggerMessage(2077, LogLevel.Warning, "Mirror {Target}: {Reason}; resynchronizing.")]
-    public static partial void MirrorBegins(this ILogger logger, string target, string reason);
-
-    [LoggerMessage(2079, LogLevel.Warning,
-        "Mirror {Target}: the server silently evicts keys when it is full (maxmemory-policy {Policy}), including "
-        + "mirrored keys. Set maxmemory-policy to noeviction.")]
-    public static partial void MirrorMayBeEvicted(this ILogger logger, string target, string policy);
-
-    [LoggerMessage(2078, LogLevel.Error, "Mirror {Target} failed unexpectedly; restarting it.")]
-    public static partial void MirrorFailed(this ILogger logger, Exception error, string target);
 
     /// <summary>
     /// Logged when the self-check fails, in addition to the general event 2870. It is kept because alerts that were

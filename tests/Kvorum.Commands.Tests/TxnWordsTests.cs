@@ -81,7 +81,7 @@ public sealed class TxnWordsTests
     {
         EtcdCtl.Require();
         await using var node = new ArchivedNode();
-        await node.StartAsync(node.Options() with { Archive = null }, waits: false);
+        await node.StartAsync(node.Options().With(new ArchivingOptions()), waits: false);
         var random = new Random(seed);
         for (var script = 0; script < 6; script++)
         {

@@ -77,7 +77,7 @@ public sealed class AnonymousAccessTests : IDisposable
     private async Task<IEnumerable<string>> RespondersAsync(KvorumServer server, string site, string prefix)
     {
         var responders = new HashSet<string>();
-        var routes = server.Routes.RestRoutes(lab: null)
+        var routes = server.Routes.RestRoutes()
             .Select(route => Regex.Replace(Regex.Replace(route.Name, "{file}", "app.js"), "{.*?}", "x"));
         foreach (var path in routes.Concat(["/version", "/dashboard/cluster"]).Distinct())
         {

@@ -188,7 +188,7 @@ internal sealed class RestoreRun
             {
                 // Clear the archive key. The user may have passed it without --archive, only to decrypt the archive
                 // that is being restored.
-                var options = settings.ToServerOptions() with { ArchiveKeyPath = null };
+                var options = settings.ToServerOptions().With<ArchivingOptions>(given => given with { KeyPath = null });
                 var result = EtcdImport.Run(options, file, import, export?.Target);
                 var isOwned = DirectoryOwner.TakeOverContents(options.DataPath);
                 export?.DeleteFiles();

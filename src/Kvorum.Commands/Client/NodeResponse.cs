@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Kvorum.Server;
+using Kvorum.Server.Lab;
 
 namespace Kvorum.Commands.Client;
 
@@ -11,7 +12,8 @@ internal static class NodeResponse
     {
         try
         {
-            var document = ServerJson.Read<T>(body);
+            var isOfLab = LabJson.Default.GetTypeInfo(typeof(T)) is not null;
+            var document = ServerJson.Read<T>(body, isOfLab ? LabJson.Default : null);
             IEnumerable<object?> items = document switch
             {
                 LabView view => view.Nodes.Concat<object?>(view.Faults),

@@ -80,7 +80,7 @@ internal static partial class EffectiveSettings
         "join-password" => options.Auth.JoinPassword is null ? null : Hidden,
         "await-auth" => options.Auth.IsAwaited ? "true" : "false",
         "allow-insecure" => options.AllowInsecure ? "true" : "false",
-        "leader-latency-moves" => options.MovesLeaderForLatency ? "true" : "false",
+        "leader-latency-moves" => options.Node.MovesLeaderForLatency ? "true" : "false",
         "auto-compaction-retention" => settings.AutoCompactionRetention,
         _ => null,
     };

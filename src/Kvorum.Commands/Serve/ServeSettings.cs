@@ -36,7 +36,7 @@ internal enum ClusterState
 internal sealed record ServeSettings
 {
     /// <summary>
-    /// The variable that tests set to 1 to enable <see cref="ServerOptions.HasStableLeadership"/>, which has no flag.
+    /// The variable that tests set to 1 to enable the node's <c>HasStableLeadership</c>, which has no flag.
     /// </summary>
     public const string StableLeadershipVariable = "KVORUM_TEST_STABLE_LEADERSHIP";
 
@@ -106,8 +106,11 @@ internal sealed record ServeSettings
         {
             AllowInsecure = Server.AllowInsecure || !isGiven("allow-insecure"),
             IsStartedAsEtcd = true,
-            KeepsSpaceAlarm = true,
-            MovesLeaderForLatency = Server.MovesLeaderForLatency && isGiven("leader-latency-moves"),
+            Node = Server.Node with
+            {
+                KeepsSpaceAlarm = true,
+                MovesLeaderForLatency = Server.Node.MovesLeaderForLatency && isGiven("leader-latency-moves"),
+            },
         },
         AutoCompactionRetention = AutoCompactionRetention ?? "0",
         LogFormat = isGiven("log-format") ? LogFormat : LogFormat.Json,
@@ -178,9 +181,12 @@ internal sealed record ServeSettings
         {
             Server = Server with
             {
-                HistoryAge = age,
-                HistoryRevisions = revisions,
-                KeepsAllHistory = AutoCompactionRetention is not null,
+                Node = Server.Node with
+                {
+                    HistoryAge = age,
+                    HistoryRevisions = revisions,
+                    KeepsAllHistory = AutoCompactionRetention is not null,
+                },
                 AdvertiseClientUrls = Server.AdvertiseClientUrls is [_, ..] urls ? urls : Server.ListenClientUrls,
                 InitialCluster = cluster,
                 Auth = WithRootPassword(Server.Auth),
@@ -204,15 +210,20 @@ internal sealed record ServeSettings
             WriteBufferBytes = EngineBufferBytes,
             ReclaimAboveBytes = Server.EngineBytesMax ?? long.MaxValue,
         };
-        return Server with
+        var server = HasLab
+            ? Server.With(new LabOptions { IsOpenToRemote = IsLabRemote, AskOwner = askOwner })
+            : Server;
+        return server with
         {
             DataPath = path,
             IsAloneInProcess = true,
-            HasStableLeadership = Environment.GetEnvironmentVariable(StableLeadershipVariable) == "1",
+            Node = Server.Node with
+            {
+                HasStableLeadership = Environment.GetEnvironmentVariable(StableLeadershipVariable) == "1",
+            },
             Engine = EngineChoice.Of(Engine, path, rocks),
             ClientTls = Server.ClientTls with { Versions = TlsMinVersion | TlsMaxVersion },
             PeerTls = Server.PeerTls with { Versions = TlsMinVersion | TlsMaxVersion },
-            Lab = HasLab ? new LabOptions { IsOpenToRemote = IsLabRemote, AskOwner = askOwner } : null,
         };
     }
 

@@ -1,5 +1,6 @@
 using Kvorum.Commands.Buckets;
 using Kvorum.Server;
+using Kvorum.Server.Mirror;
 
 namespace Kvorum.Commands.Serve;
 
@@ -186,7 +187,7 @@ internal static class ServeSettingsTable
             "what fits; 0 as etcd",
             (settings, text) => settings with { AutoCompactionRetention = text }),
         OfServer("history-bytes", "BYTES", "Limit on history, at least 4MiB; 0: no limit.", "0",
-            (options, text) => options with { HistoryBytesMax = Amount.HistoryLimit(text) }),
+            (options, text) => options.WithNode(node => node with { HistoryBytesMax = Amount.HistoryLimit(text) })),
         OfServer("local-nodes", "COUNT", "Nodes that share this machine's memory for history.", "1",
             (options, text) => options with { LocalNodes = (int)Amount.Count(text, 1, 1_000) }),
     ];
@@ -203,36 +204,45 @@ internal static class ServeSettingsTable
             (settings, text) => settings with { EngineBufferBytes = Amount.Bytes(text, 64 << 10, 1L << 34) }),
     ];
 
+    /// <summary>A setting of the feature whose settings are a <typeparamref name="T"/>.</summary>
+    private static Setting Of<T>(string name, string value, string summary, string usual, Func<T, string, T> set)
+        where T : class, IFeatureOptions, new() =>
+        OfServer(name, value, summary, usual, (options, text) => options.With<T>(feature => set(feature, text)));
+
     private static Setting[] Backup() =>
     [
-        OfServer("backup-dir", "DIR", "Directory for scheduled backups; created if missing.", "none",
-            (options, text) => options with { BackupPath = SettingText.NotEmpty(text, "a directory") }),
-        OfServer("backup-interval", "TIME", "Time between backups, such as 30m or 24h.", "1h",
-            (options, text) => options with { BackupInterval = Amount.Interval(text) }),
-        OfServer("backup-keep", "COUNT", "How many of its backups this node keeps.", "24",
-            (options, text) => options with { BackupsKept = (int)Amount.Count(text, 1, BackupSettings.KeptMax) }),
-        OfServer("archive", "DIR|s3://BUCKET/PREFIX", "Archive for continuous backup; the same on all nodes.", "none",
+        Of<BackupOptions>("backup-dir", "DIR", "Directory for scheduled backups; created if missing.", "none",
+            (options, text) => options with { Path = SettingText.NotEmpty(text, "a directory") }),
+        Of<BackupOptions>("backup-interval", "TIME", "Time between backups, such as 30m or 24h.", "1h",
+            (options, text) => options with { Interval = Amount.Interval(text) }),
+        Of<BackupOptions>("backup-keep", "COUNT", "How many of its backups this node keeps.", "24",
+            (options, text) => options with { Kept = (int)Amount.Count(text, 1, BackupSettings.KeptMax) }),
+        Of<ArchivingOptions>(
+            "archive", "DIR|s3://BUCKET/PREFIX", "Archive for continuous backup; the same on all nodes.", "none",
             (options, text) => options with
             {
-                Archive = SettingText.NotEmpty(text, "a directory or a bucket"),
+                Location = SettingText.NotEmpty(text, "a directory or a bucket"),
                 OpenBucket = url => new S3Store(url),
             }),
-        OfServer("archive-key-file", "FILE", "Key that encrypts the archive, from 'openssl rand -hex 32'.", "none",
-            (options, text) => options with { ArchiveKeyPath = SettingText.File(text) }),
-        OfServer("archive-retention", "TIME", "How far back the archive can restore.", "7d",
-            (options, text) => options with { ArchiveRetention = Amount.Interval(text) }),
-        OfServer("archive-full-interval", "TIME", "Longest time between full backups in the archive.", "24h",
-            (options, text) => options with { ArchiveFullInterval = Amount.Interval(text) }),
-        OfServer("archive-interval", "TIME", "Pause between log files in the archive, from 100ms to 5s.", "400ms",
-            (options, text) => options with { ArchiveInterval = Amount.ShortInterval(text) }),
+        Of<ArchivingOptions>(
+            "archive-key-file", "FILE", "Key that encrypts the archive, from 'openssl rand -hex 32'.", "none",
+            (options, text) => options with { KeyPath = SettingText.File(text) }),
+        Of<ArchivingOptions>("archive-retention", "TIME", "How far back the archive can restore.", "7d",
+            (options, text) => options with { Retention = Amount.Interval(text) }),
+        Of<ArchivingOptions>(
+            "archive-full-interval", "TIME", "Longest time between full backups in the archive.", "24h",
+            (options, text) => options with { FullInterval = Amount.Interval(text) }),
+        Of<ArchivingOptions>(
+            "archive-interval", "TIME", "Pause between log files in the archive, from 100ms to 5s.", "400ms",
+            (options, text) => options with { Interval = Amount.ShortInterval(text) }),
     ];
 
     private static Setting[] Mirror() =>
     [
-        OfServer("mirror", "redis://HOST:PORT", "Redis server that mirrors this node's data.", "none",
-            (options, text) => options with { Mirror = SettingText.Mirror(text) }),
-        OfServer("mirror-compare-interval", "MS", "Interval between full comparisons of the mirror.", "10m",
-            (options, text) => options with { MirrorCompareInterval = Amount.Duration(text, 1_000, 86_400_000) }),
+        Of<MirrorOptions>("mirror", "redis://HOST:PORT", "Redis server that mirrors this node's data.", "none",
+            (options, text) => options with { Url = SettingText.Mirror(text) }),
+        Of<MirrorOptions>("mirror-compare-interval", "MS", "Interval between full comparisons of the mirror.", "10m",
+            (options, text) => options with { CompareInterval = Amount.Duration(text, 1_000, 86_400_000) }),
     ];
 
     private static Setting[] Auth() =>

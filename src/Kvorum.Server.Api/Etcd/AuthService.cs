@@ -86,8 +86,7 @@ internal sealed class AuthService(EtcdNode node)
             await call.Caller.CatchUpAuthAsync().ConfigureAwait(false);
             if (!call.Caller.Auth.IsEnabled)
             {
-                throw EtcdErrors.Failed(OptionNames.For(
-                    options,
+                throw EtcdErrors.Failed(options.Reword(
                     "kvorum: the peer port accepts any client's certificate, which would bypass authentication; on "
                     + $"every node, {SharedAuthority.Remedy}"));
             }

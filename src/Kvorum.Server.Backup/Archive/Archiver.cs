@@ -30,7 +30,7 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs, Func<bool>?
             return null;
         }
 
-        var store = ArchiveSettings.IsBucket(settings.Location) && options.OpenBucket is { } open
+        var store = ArchiveSettings.IsBucket(settings.Location) && ArchivingOptions.Of(options).OpenBucket is { } open
             ? open(BucketUrl.Parse(settings.Location))
             : new DirectoryStore(settings.Location);
         return new Archiver(

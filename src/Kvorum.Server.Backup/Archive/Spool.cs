@@ -37,7 +37,7 @@ internal sealed class Spool(ServerOptions options) : Stream
     {
         if (_tailLength + bytes.Length > MemoryBytes)
         {
-            _head ??= new ScratchFile(options.DataPath, ReservedSegments * options.WalSegmentBytes);
+            _head ??= new ScratchFile(options.DataPath, ReservedSegments * options.Node.WalSegmentBytes);
             _head.Append(_tail.AsSpan(0, _tailLength));
             _tailLength = 0;
         }

@@ -126,7 +126,8 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
         // Guess from the sizes whether both directories share a disk. Volumes of one storage pool have different device
         // ids, but report the same size or the same free space.
         var isShared = free == data.FreeBytes || backups.TotalBytes == data.TotalBytes;
-        var reserved = (Int128)options.SnapshotLogBytes + (2 * (options.WalSegmentBytes + context.Status.EngineBytes));
+        var reserved =
+            (Int128)options.Node.SnapshotLogBytes + (2 * (options.Node.WalSegmentBytes + context.Status.EngineBytes));
         if (isShared && free - remainingBytes < reserved)
         {
             throw new IOException(

@@ -41,11 +41,6 @@ internal sealed class BackupSchedule(
 
     private TimeSpan UntilDue => settings.Interval - Age is { Ticks: > 0 } left ? left : TimeSpan.Zero;
 
-    public static BackupSchedule? Of(ServerContext context, ILogger logger) =>
-        BackupSettings.Of(context.Options) is { } settings
-            ? new BackupSchedule(context, settings, new FileDisk(), context.Time, logger)
-            : null;
-
     public BackupStatus Status() => new(
         settings.Directory, (long)settings.Interval.TotalSeconds, _last?.Name, (long?)Age?.TotalSeconds, _problem,
         Volatile.Read(ref _failures))

@@ -21,7 +21,7 @@ internal static class LiveSnapshot
     {
         var options = context.Options;
         var batchBytes = MemoryBytesOf(context) / 2;
-        var scratch = new ScratchFile(options.DataPath, ReservedSegments * options.WalSegmentBytes);
+        var scratch = new ScratchFile(options.DataPath, ReservedSegments * options.Node.WalSegmentBytes);
         try
         {
             MemberStatus[] members =

@@ -18,7 +18,9 @@ internal static class SnapshotMember
             {
                 var row = new MemberRow(
                     member.Node, [address.PeerUrl], !member.IsVoter, address.Name, address.ClientUrls);
-                rows.Add(member.Node.ToString("x", CultureInfo.InvariantCulture), ServerJson.ToBytes(row));
+                rows.Add(
+                member.Node.ToString("x", CultureInfo.InvariantCulture),
+                JsonSerializer.SerializeToUtf8Bytes(row, SnapshotJson.Default.MemberRow));
             }
         }
 
@@ -27,7 +29,8 @@ internal static class SnapshotMember
 
     public static byte[] ToConfState(IReadOnlyList<MemberStatus> members)
     {
-        return ServerJson.ToBytes(new ConfStateRow(Ids(isVoter: true), Ids(isVoter: false)));
+        return JsonSerializer.SerializeToUtf8Bytes(
+            new ConfStateRow(Ids(isVoter: true), Ids(isVoter: false)), SnapshotJson.Default.ConfStateRow);
 
         ulong[]? Ids(bool isVoter) => members.Any(member => member.IsVoter == isVoter)
             ? [.. members.Where(member => member.IsVoter == isVoter).Select(member => member.Node)]
@@ -40,7 +43,7 @@ internal static class SnapshotMember
     {
         try
         {
-            var member = ServerJson.Read<MemberRow>(row.Value.Span);
+            var member = ServerJson.Read<MemberRow>(row.Value.Span, SnapshotJson.Default);
             return new(member.Id, member.Name ?? "", Urls(member.PeerURLs), Urls(member.ClientURLs), member.IsLearner);
         }
         catch (JsonException e)
@@ -57,7 +60,7 @@ internal static class SnapshotMember
     {
         try
         {
-            var state = ServerJson.Read<ConfStateRow>(json.Span);
+            var state = ServerJson.Read<ConfStateRow>(json.Span, SnapshotJson.Default);
             return [.. Of(state.Voters, isLearner: false), .. Of(state.Learners, isLearner: true)];
 
             static IEnumerable<EtcdSnapshotMember> Of(ulong[]? ids, bool isLearner) =>

@@ -74,7 +74,7 @@ internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownRe
         var probes = await new FindingsMonitor(context, ownReport).ProbeAllAsync(withSyncs: false, http.RequestAborted)
             .ConfigureAwait(false);
         var isForRoot = ClientRequest.Of(http).Caller.Check(new AccessRequirement(Access.Root)) is Refusal.None;
-        var keyPath = context.Options.ArchiveKeyPath is { } path ? Path.GetFullPath(path) : null;
+        var keyPath = ArchivingOptions.Of(context.Options).KeyPath is { } path ? Path.GetFullPath(path) : null;
         var document = Of([.. probes.Select(probe => probe.Report)], keyPath, isForRoot);
         document["time"] = context.Time.GetUtcNow();
         await JsonResponse.SendAsync(http, document).ConfigureAwait(false);

@@ -122,7 +122,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         var failover = MemberOrigins.Of(context.Members, http.Request).Select(url => url.AbsoluteUri);
         var info = Identity();
         info["version"] = ServerVersion.Text;
-        info["lab"] = context.Options.Lab is not null;
+        info["lab"] = context.Options.HasLab;
         info["nodes"] = new JsonArray([.. nodes]);
         info["failover"] = new JsonArray([.. failover]);
         return JsonResponse.SendAsync(http, info);

@@ -51,18 +51,35 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
             ? DataPathCheck.Resolve(typed, root)
             : options.DataPath is null ? DefaultDirectory.Of(root, name)
             : root;
-        if (options.Engine is null && Directory.Exists(Path.Combine(dataPath, "engine")))
+        if (options.Server.Engine is null && Directory.Exists(Path.Combine(dataPath, "engine")))
         {
             throw new ArgumentException(
                 $"--data-dir: expected a node with the memory engine, found one with RocksDB in '{dataPath}'. Add the "
                 + "package Kvorum.RocksDb and call options.UseRocksDb().");
         }
 
-        return options.ToServerOptions() with
+        var server = options.Server;
+        if (options.BackupPath is { } path)
+        {
+            server = server.With<BackupOptions>(
+                backup => backup with { Path = BackupSettings.ResolvePath(path, root) });
+        }
+
+        if (options.Archive is { } location)
+        {
+            server = server.With<ArchivingOptions>(
+                archive => archive with { Location = ArchiveSettings.Resolve(location, root) });
+        }
+
+        return server with
         {
             IsEmbedded = true,
+            RenameFlags = OptionNames.InProperties,
             Name = name,
             DataPath = dataPath,
+            ClusterScope = options.ClusterScope ?? "",
+            AllowedOrigins = [.. options.AllowedOrigins],
+            ListenClientUrls = [.. options.ClientUrls],
             AdvertiseClientUrls =
                 [.. options.AdvertiseClientUrls.Count > 0 ? options.AdvertiseClientUrls : options.ClientUrls],
             ListenPeerUrls = [options.PeerListenUrl ?? peerUrl],
@@ -73,8 +90,6 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
                     .Select(member => new ClusterMember(member.Key, member.Value)),
             ],
             JoinUrls = [.. options.JoinUrls.Select(url => WithScheme(url, options))],
-            BackupPath = options.BackupPath is { } backups ? BackupSettings.ResolvePath(backups, root) : null,
-            Archive = options.Archive is { } archive ? ArchiveSettings.Resolve(archive, root) : null,
         };
     }
 

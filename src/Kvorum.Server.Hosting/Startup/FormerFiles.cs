@@ -17,8 +17,8 @@ internal sealed class FormerFiles(ServerOptions options)
     private static readonly string[] Data =
     [
         MemberMetadata.FileName, "identity", "loss.txt", "flight.txt", "wal", "wal.mended", "wal.damaged", "snap",
-        "engine",
-        "new-cluster", ForcedCluster.DoneName, WalDirectory.IdFileName, Mirror.MirrorClaim.FileName, AppliedFile.Name,
+        "engine", "new-cluster",
+        ForcedCluster.DoneName, WalDirectory.IdFileName, DataPathCheck.MirrorFileName, AppliedFile.Name,
         IdentityMonitor.ReplacedFileName, SplitRecord.FileName, LostData.MarkerName, Divergence.FileName,
     ];
 

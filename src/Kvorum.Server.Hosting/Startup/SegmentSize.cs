@@ -22,7 +22,8 @@ internal static class SegmentSize
                 path = parent;
             }
 
-            return options with { WalSegmentBytes = Of(options.WalSegmentBytes, DiskSpace.Of(path).TotalBytes) };
+            return options.WithNode(
+                node => node with { WalSegmentBytes = Of(node.WalSegmentBytes, DiskSpace.Of(path).TotalBytes) });
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {

@@ -58,4 +58,12 @@ internal static partial class StartupLog
         "Cannot create member/wal in the data directory: {Problem} A start script that tests for it takes this node "
         + "for empty.")]
     public static partial void MemberFolderNotCreated(this ILogger logger, string problem);
+
+    [LoggerMessage(2014, LogLevel.Warning,
+        "Ignoring the changed initial cluster setting: the data directory of node {Name} already belongs to cluster "
+        + "{Cluster}.")]
+    public static partial void InitialClusterIgnored(this ILogger logger, string name, string cluster);
+
+    [LoggerMessage(2131, LogLevel.Information, "Node {OldName} is now named {Name}.")]
+    public static partial void Renamed(this ILogger logger, string oldName, string name);
 }

@@ -20,21 +20,15 @@ namespace Kvorum.Server;
     ReadCommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true)]
 [JsonSerializable(typeof(ChangePlan))]
 [JsonSerializable(typeof(ChangeResult))]
-[JsonSerializable(typeof(ConfStateRow))]
 [JsonSerializable(typeof(JsonArray))]
 // Needed to serialize a NodeReport that was received from another node: the values in its Members are JsonElements.
 [JsonSerializable(typeof(JsonElement))]
 [JsonSerializable(typeof(JsonNode))]
 [JsonSerializable(typeof(JsonObject))]
-[JsonSerializable(typeof(LabAddition))]
-[JsonSerializable(typeof(LabState))]
-[JsonSerializable(typeof(LabDelivery))]
-[JsonSerializable(typeof(LabView))]
 [JsonSerializable(typeof(LeaderReport))]
 [JsonSerializable(typeof(Listing<LockReport>))]
 [JsonSerializable(typeof(Listing<QueueReport>))]
 [JsonSerializable(typeof(MemberMetadata))]
-[JsonSerializable(typeof(MemberRow))]
 [JsonSerializable(typeof(MembersReport))]
 [JsonSerializable(typeof(MigrationReport))]
 [JsonSerializable(typeof(NodesResponse))]
@@ -46,9 +40,10 @@ internal sealed partial class ServerJson : JsonSerializerContext
 {
     private static ServerJson? _snakeCase;
 
+    /// <param name="feature">The context of a feature's own document.</param>
     /// <exception cref="JsonException">The text is not valid JSON for type <c>T</c>.</exception>
-    public static T Read<T>(ReadOnlySpan<byte> json) =>
-        (T?)JsonSerializer.Deserialize(json, typeof(T), ContextOf(typeof(T)))
+    public static T Read<T>(ReadOnlySpan<byte> json, JsonSerializerContext? feature = null) =>
+        (T?)JsonSerializer.Deserialize(json, typeof(T), feature ?? ContextOf(typeof(T)))
         ?? throw new JsonException("Expected an object, found null.");
 
     /// <summary>Serializes a value, with the escaping that the writer's options specify.</summary>
@@ -70,9 +65,12 @@ internal sealed partial class ServerJson : JsonSerializerContext
     }
 
     /// <summary>Merges the fields of all <paramref name="documents"/>, in order, into one JSON object.</summary>
-    public static JsonObject ToObject(params object[] documents) => new(
+    public static JsonObject ToObject(params object[] documents) => ToObject(ContextOf, documents);
+
+    /// <summary>Merges a feature's own documents.</summary>
+    public static JsonObject ToObject(Func<Type, JsonSerializerContext> contextOf, object[] documents) => new(
         documents.Select(document => JsonSerializer.SerializeToNode(
-                document, document.GetType(), ContextOf(document.GetType())))
+                document, document.GetType(), contextOf(document.GetType())))
             .OfType<JsonObject>().SelectMany(fields => fields)
             .Select(pair => KeyValuePair.Create(pair.Key, pair.Value?.DeepClone())));
 

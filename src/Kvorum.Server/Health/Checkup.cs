@@ -58,6 +58,9 @@ internal sealed record Checkup(IReadOnlyList<NodeCheckup> Nodes, MembersReport? 
         double seconds) =>
         new([.. now.Select(probe => Join(before.FirstOrDefault(probe.IsSame), probe))], membership, seconds);
 
+    /// <summary>A single probe of one node, for the rules that need no more.</summary>
+    public static Checkup Of(NodeReport node) => new([new NodeCheckup(null, node)], null, 0);
+
     public IEnumerable<NodeCheckup> Responding => Nodes.Where(node => node.HasResponded);
 
     /// <summary>Whether no node that responds has ever had a leader, as in a new or restored cluster.</summary>

@@ -15,7 +15,7 @@ internal static class Notes
     /// <param name="replaced">The folders of its data directory in which a restore has set data aside.</param>
     public static IEnumerable<Note> OfOneNode(NodeReport node, ServerOptions options, string[] replaced)
     {
-        var isBounded = options is not { HistoryBytesMax: 0, HistoryAge: null, HistoryRevisions: null }
+        var isBounded = options.Node is not { HistoryBytesMax: 0, HistoryAge: null, HistoryRevisions: null }
             || (options.EngineBytesMax < long.MaxValue && node.TrimsHistory);
         if (!isBounded && node.HistoryBytes > Math.Max(HistoryBytesMin, HistoryPerLiveMin * node.LiveBytes ?? 0))
         {

@@ -72,13 +72,16 @@ internal sealed class SelfCheck(
             ? []
             : new LastingProblems([.. window, now], context.Members.NameOf, own.ElectionTimeoutMs).Find();
         var conflicts = sources.Splits().Concat(Replicas.Findings)
-            .Select(finding => finding with { ToDo = OptionNames.For(context.Options, finding.ToDo) });
-        var problems = Diagnosis.OfOneNode(own).Concat(lasting).Concat(conflicts).Concat(Limits(own.Name))
+            .Select(finding => finding with { ToDo = context.Options.Reword(finding.ToDo) });
+        var checkup = Checkup.Of(own);
+        var problems = DiskFindings.Of(checkup).Concat(HistoryFindings.Of(checkup))
+            .Concat(sources.Features.SelectMany(feature => feature.Diagnose(own)))
+            .Concat(lasting).Concat(conflicts).Concat(Limits(own.Name))
             .Concat(ports.SelectMany(port => CertificateExpiry.Of(port, own.Name, context.Time.GetUtcNow())));
         string[] replaced = [.. _replacedData.Where(Directory.Exists).Select(path => Path.GetFileName(path))];
         var notes = Notes.OfOneNode(own, context.Options, replaced)
             .Concat(_memory.Of(own.Name))
-            .Select(note => note with { ToDo = OptionNames.For(context.Options, note.ToDo) });
+            .Select(note => note with { ToDo = context.Options.Reword(note.ToDo) });
         return _forecasts with
         {
             Notes = [.. notes],
@@ -138,7 +141,7 @@ internal sealed class SelfCheck(
     {
         foreach (var note in notes.ExceptBy(_loggedNotes.Select(logged => logged.Code), note => note.Code))
         {
-            var toDo = OptionNames.For(context.Options, note.ToDo);
+            var toDo = context.Options.Reword(note.ToDo);
             logger.NoteGiven(note.Code, note.What, toDo);
         }
 

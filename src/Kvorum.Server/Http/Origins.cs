@@ -102,7 +102,7 @@ internal sealed class Origins(ServerContext context)
     }
 
     private Task RefuseAsync(HttpContext http, string expected, string? found) => ProblemWriter.WriteAsync(
-        http, Problem.PageRefused, $"{OptionNames.For(context.Options, expected)}{Problem.Quote(found)}.");
+        http, Problem.PageRefused, $"{context.Options.Reword(expected)}{Problem.Quote(found)}.");
 
     private bool IsNamed(string? origin) => context.Options.AllowedOrigins.Any(
         one => one == OptionCheck.AnyOrigin || string.Equals(one, origin, StringComparison.OrdinalIgnoreCase));

@@ -21,14 +21,21 @@ internal static class MetricsPage
         WritePeers(page, status, context, sources);
         WriteRequests(page, context.Gate.Requests);
         WriteBudget(page, context);
-        MirrorMetrics.Write(page, sources.Mirror?.Current, status.Revision);
+        WriteFeatures(page, status, sources.Added);
         QuotaMetrics.Write(page, context.Gate, visibility);
         VersionMetrics.Write(page, status, context.Members);
         LeaderMetrics.Write(page, status, context.Metrics);
         EtcdMetrics.Write(page, status, context.Gate, sources);
-        BackupMetrics.Write(page, sources.Backup());
-        ArchiveMetrics.Write(page, sources.Archive());
+        WriteFeatures(page, status, sources.BuiltIn);
         ProcessMetrics.Write(page, context.Lifetime.StartedAt);
+    }
+
+    private static void WriteFeatures(PrometheusWriter page, NodeStatus status, IEnumerable<IFeature> features)
+    {
+        foreach (var feature in features)
+        {
+            feature.WriteMetrics(page, status);
+        }
     }
 
     private static void WriteRaft(PrometheusWriter page, NodeStatus status, ServerContext context)

@@ -9,7 +9,7 @@ internal static class NodeSettings
     public static NodeOptions Of(ServerOptions options, MemberMetadata metadata)
     {
         var tick = ServerLimits.TickInterval;
-        return options.CopyTo(new NodeOptions
+        var node = options.Node with
         {
             Name = options.Name,
             Node = metadata.Node,
@@ -42,6 +42,9 @@ internal static class NodeSettings
             FreeDiskBytes = () => DataDisk.FreeBytes(options.DataPath),
             RoundTripInterval = ServerLimits.RoundTripInterval,
             Limits = RequestLimits.Of(options).Commands,
-        });
+            FairTimeoutMin = TimeSpan.FromTicks(
+                Math.Min((options.RequestTimeout / 2).Ticks, options.Node.FairTimeoutMin.Ticks)),
+        };
+        return options.Features.Aggregate(node, (configured, feature) => feature.Configure(configured));
     }
 }

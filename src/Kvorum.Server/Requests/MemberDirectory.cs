@@ -110,7 +110,7 @@ internal sealed class MemberDirectory(
     /// member's client URL is preferred, because a node whose Raft has been stopped has no open peer port.
     /// </summary>
     public string MemberUrlOf(ulong node) =>
-        (_options.Lab is null ? null : ClientUrlBetweenNodes(node)) ?? $"http://{node:x16}{MemberDomain}";
+        (_options.HasLab ? ClientUrlBetweenNodes(node) : null) ?? $"http://{node:x16}{MemberDomain}";
 
     /// <summary>Returns a member's name and addresses, combined from all sources.</summary>
     public MemberAddress AddressOf(in MemberStatus member)

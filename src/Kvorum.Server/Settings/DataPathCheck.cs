@@ -11,6 +11,8 @@ internal static class DataPathCheck
 
     public const string EtcdRestoreFileName = "etcd-restore";
 
+    public const string MirrorFileName = "mirror";
+
     /// <summary>
     /// Whether the node's data was converted from an etcd restore in member/. The files in member/ are not updated
     /// after that.

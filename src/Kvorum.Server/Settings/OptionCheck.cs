@@ -65,9 +65,11 @@ internal static class OptionCheck
         Require(
             options.AllowedOrigins.All(IsOrigin), "cors", "* or origins such as https://ops.example",
             string.Join(',', options.AllowedOrigins));
-        ValidateMirror(options);
-        _ = BackupSettings.Of(options);
-        _ = ArchiveSettings.Of(options);
+        foreach (var feature in options.Features)
+        {
+            feature.Validate(options);
+        }
+
         options.Auth.Validate();
         if (!options.AllowInsecure)
         {
@@ -201,44 +203,15 @@ internal static class OptionCheck
     private static void ValidateHistory(ServerOptions options)
     {
         const string Option = "auto-compaction-retention";
-        var age = options.HistoryAge;
-        var revisions = options.HistoryRevisions;
+        var age = options.Node.HistoryAge;
+        var revisions = options.Node.HistoryRevisions;
         Require(age is null || age > TimeSpan.Zero, Option, "more than 0, or none", $"{age}");
         Require(revisions is null or > 0, Option, "more than 0, or none", $"{revisions}");
         Require(
             age is null || revisions is null, Option, "a time or a number of revisions", $"{age} and {revisions}");
         Require(
-            options.HistoryBytesMax is 0 or >= Node.MemoryShares.HistoryBytesMin, "history-bytes",
-            "at least 4 MiB, or 0 for no limit", $"{options.HistoryBytesMax}");
-    }
-
-    private static void ValidateMirror(ServerOptions options)
-    {
-        if (options.Mirror is not { } url)
-        {
-            return;
-        }
-
-        MirrorTarget target;
-        try
-        {
-            target = MirrorTarget.Parse(url);
-        }
-        catch (FormatException e)
-        {
-            // The error omits the URL, which may contain a password.
-            throw new ArgumentException($"--mirror: expected {e.Message}.", e);
-        }
-
-        _ = target.LoadPassword();
-        Require(
-            target.LoadTls() is not null || options.AllowInsecure
-                || IsLoopback(new UriBuilder("redis", target.Host).Uri),
-            "mirror", "a loopback address or rediss:// (TLS); set --allow-insecure if the network is trusted",
-            target.ToString());
-        Require(
-            options.MirrorCompareInterval >= TimeSpan.FromSeconds(1), "mirror-compare-interval", "at least 1 s",
-            $"{options.MirrorCompareInterval.TotalSeconds} s");
+            options.Node.HistoryBytesMax is 0 or >= Node.MemoryShares.HistoryBytesMin, "history-bytes",
+            "at least 4 MiB, or 0 for no limit", $"{options.Node.HistoryBytesMax}");
     }
 
     private static void ValidateTimes(ServerOptions options)

@@ -21,12 +21,6 @@ internal sealed record ScalarSetting(
     ScalarKind Kind, string Name, string Summary, long Min, long Max, Func<ServerOptions, long> Get,
     Func<ServerOptions, long, ServerOptions> Set)
 {
-    /// <summary>
-    /// The name of the corresponding <see cref="KvorumOptions"/> property; null if the setting is not available for an
-    /// embedded node.
-    /// </summary>
-    public string? Property { get; init; }
-
     /// <summary>The value's placeholder in --help; null for the default of its kind.</summary>
     public string? ValueName { get; init; }
 

@@ -6,7 +6,7 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class AuthWarnings
 {
-    public static string[]? Of(ServerContext context)
+    public static string[]? Of(ServerContext context, IEnumerable<IFeature> features)
     {
         if (!context.Gate.Auth.IsEnabled)
         {
@@ -18,7 +18,7 @@ internal static class AuthWarnings
         [
             ("peer-port-open", options.PeerTls.TrustedCaPath is null || options.ListenPeerUrls.Any(IsClearText)),
             ("peer-ca-shared", context.AdmitsClientsAsPeers()),
-            ("mirror-open", options.Mirror is { } mirror && MirrorTarget.Parse(mirror).IsPublic),
+            .. features.Select(feature => feature.AuthWarning).OfType<string>().Select(code => (code, true)),
             ("credentials-in-clear-text",
                 options.ListenClientUrls.Concat(options.ClientPort.HttpUrls)
                     .Any(url => IsClearText(url) && !OptionCheck.IsLoopback(url))),

@@ -1,7 +1,6 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Mirror;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
@@ -69,6 +68,17 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
 
     private NodeReport Report(bool isForRoot, HttpRequest? request = null)
     {
+        var report = ReportOfCore(isForRoot, request);
+        foreach (var feature in sources.Features)
+        {
+            feature.Describe(report, isForRoot);
+        }
+
+        return report;
+    }
+
+    private NodeReport ReportOfCore(bool isForRoot, HttpRequest? request)
+    {
         var status = context.Status;
         var followers = status.Members.Where(member => status.Role is NodeRole.Leader && member.Node != status.Node);
         return new NodeReport
@@ -99,7 +109,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             EngineBytes = status.EngineBytes,
             StoreBytesMax = status.EngineBytesMax == long.MaxValue ? null : status.EngineBytesMax,
             WalBytes = status.WalBytes,
-            SegmentBytes = context.Options.WalSegmentBytes,
+            SegmentBytes = context.Options.Node.WalSegmentBytes,
             DiskFreeBytes = sources.DiskFreeBytes,
             Sessions = status.SessionCount,
             LeaderPriority = status.LeaderPriority,
@@ -115,9 +125,6 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             IsOutdated = context.Gate.StartState is { Data: LocalData.Outdated } or { IsAuthKnown: false },
             IsRepairing = status.Mending is not null,
             Alarms = [.. status.Alarms.Select(alarm => NameOf(alarm.Kind)).Distinct()],
-            Mirror = MirrorOf(status, isForRoot),
-            Backup = sources.Backup(),
-            Archive = sources.Archive(),
             Time = context.Time.GetUtcNow(),
             UptimeSeconds = context.Lifetime.UptimeSeconds,
             ClientUrls = [.. context.Options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))],
@@ -128,18 +135,15 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
             OldestRevision = status.OldestRevision,
             HistorySeconds = (long?)status.OldestRevisionAge?.TotalSeconds,
             TrimsHistory = status.TrimsHistory,
-            HistoryBytesMax = context.Options.HistoryBytesMax is > 0 and var historyBytesMax ? historyBytesMax : null,
+            HistoryBytesMax = context.Options.Node.HistoryBytesMax is > 0 and var limit ? limit : null,
             LimitsHistory = status.LimitsHistory,
             ElectionTimeoutMs = (long)context.Options.ElectionTimeout.TotalMilliseconds,
             PeerRoundTripsMs = RoundTripsOf(status),
-            AuthWarnings = AuthWarnings.Of(context),
+            AuthWarnings = AuthWarnings.Of(context, sources.Features),
             TlsChecks = sources.TlsChecks(),
             SelfCheck = isForRoot ? selfCheck() : selfCheck() with { Shortages = null },
         };
     }
-
-    private MirrorReport? MirrorOf(NodeStatus status, bool isForRoot) =>
-        sources.Mirror?.Current is { } mirror ? MirrorJson.ReportOf(mirror, status.Revision, isForRoot) : null;
 
     private SortedDictionary<string, T> ByName<T>(IEnumerable<MemberStatus> members, Func<MemberStatus, T> valueOf)
     {

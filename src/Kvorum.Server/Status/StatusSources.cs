@@ -1,5 +1,3 @@
-using Kvorum.Server.Mirror;
-
 namespace Kvorum.Server;
 
 /// <summary>
@@ -21,14 +19,13 @@ internal sealed class StatusSources(Func<long?> measureDisk)
 
     public Func<(ulong Peer, PeerTraffic Traffic)[]> PeerTraffic { get; init; } = () => [];
 
-    /// <summary>The source of the Redis mirror's status; null if this node has no mirror.</summary>
-    public MirrorStatusPublisher? Mirror { get; init; }
+    /// <summary>The running features that the program has added, such as the mirror.</summary>
+    public IReadOnlyList<IFeature> Added { get; init; } = [];
 
-    /// <summary>Returns the status of scheduled backups; null if this node has none configured.</summary>
-    public Func<BackupStatus?> Backup { get; init; } = () => null;
+    /// <summary>The running features that every kind of server can have, such as the archive.</summary>
+    public IReadOnlyList<IFeature> BuiltIn { get; init; } = [];
 
-    /// <summary>Returns the status of continuous archiving; null if this node has no archive configured.</summary>
-    public Func<ArchiveStatus?> Archive { get; init; } = () => null;
+    public IEnumerable<IFeature> Features => Added.Concat(BuiltIn);
 
     /// <summary>
     /// Returns the diagnostics about a split cluster, in which nodes that should be in this node's cluster are running
@@ -43,6 +40,10 @@ internal sealed class StatusSources(Func<long?> measureDisk)
     /// system.
     /// </summary>
     public long? DiskFreeBytes => Volatile.Read(ref _diskFreeBytes) is >= 0 and var bytes ? bytes : null;
+
+    /// <summary>Returns a feature; null if it is off.</summary>
+    public T? Feature<T>()
+        where T : class, IFeature => Features.OfType<T>().FirstOrDefault();
 
     public void MeasureDisk() => Volatile.Write(ref _diskFreeBytes, _measureDisk() ?? -1);
 }

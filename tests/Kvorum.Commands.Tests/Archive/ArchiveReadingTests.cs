@@ -43,7 +43,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
     {
         var quota = new Kv.PrefixQuota("k"u8.ToArray()) { BytesMax = 1_000 };
         await _node.StartAsync(
-            _node.Options() with { ArchiveFullInterval = TimeSpan.FromSeconds(isInFullBackup ? 1 : 600) });
+            _node.Options(archive => archive with { FullInterval = TimeSpan.FromSeconds(isInFullBackup ? 1 : 600) }));
         await Wait.UntilAsync(
             "the cluster version", Wait.Usual,
             () => _node.Server.Context.Status.ClusterVersion >= Kv.ClusterVersion.Quotas);
@@ -167,7 +167,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
     [Fact]
     public async Task A_damaged_full_backup_is_reported_and_an_older_one_serves_instead()
     {
-        await _node.StartAsync(_node.Options() with { ArchiveFullInterval = TimeSpan.FromSeconds(1) });
+        await _node.StartAsync(_node.Options(archive => archive with { FullInterval = TimeSpan.FromSeconds(1) }));
         await _node.PutAsync("key", "kept");
         await Wait.UntilAsync("a second full backup", Wait.Usual, () => _node.Survey()[0].Periods[0].Fulls.Count > 1);
         await _node.StopAsync();
@@ -184,7 +184,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         var (key, other) = (_node.Folder.At("key"), _node.Folder.At("other"));
         File.WriteAllText(key, new string('a', 64));
         File.WriteAllText(other, new string('b', 64));
-        await _node.StartAsync(_node.Options() with { ArchiveKeyPath = key });
+        await _node.StartAsync(_node.Options(archive => archive with { KeyPath = key }));
         await _node.PutAsync("key", "top-secret");
         await _node.StopAsync();
 
@@ -193,7 +193,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         Assert.EndsWith("is encrypted: pass its key with --archive-key-file.", Refusal(new PointInTime()));
         Assert.EndsWith("another key than that of --archive-key-file.", Refusal(new PointInTime(), other));
 
-        await _node.StartAsync(_node.Options() with { ArchiveKeyPath = other });
+        await _node.StartAsync(_node.Options(archive => archive with { KeyPath = other }));
         Assert.Equal(2, _node.Survey().Count);
         Assert.Equal("top-secret", _node.Restore(new PointInTime(), other));
     }
@@ -201,7 +201,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
     [Fact]
     public async Task A_time_that_is_stamped_ahead_never_gives_an_older_state()
     {
-        await _node.StartAsync(_node.Options() with { ArchiveFullInterval = TimeSpan.FromSeconds(1) });
+        await _node.StartAsync(_node.Options(archive => archive with { FullInterval = TimeSpan.FromSeconds(1) }));
         await _node.PutAsync("key", "2");
         await Wait.UntilAsync("a full backup", Wait.Usual, () => _node.Survey()[0].Periods[0].Fulls[^1].Revision == 2);
         await _node.StopAsync();

@@ -103,7 +103,7 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
     public async Task A_directory_of_scheduled_backups_is_listed_and_verified()
     {
         var directory = _node.Folder.At("backups");
-        await _node.StartAsync(_node.Options() with { BackupPath = directory });
+        await _node.StartAsync(_node.Options().With(new BackupOptions { Path = directory }));
         await Wait.UntilAsync("a backup", Wait.Usual, () => ScheduledBackup.In(directory).Count > 0);
         await _node.StopAsync();
         var backup = Assert.Single(ScheduledBackup.In(directory));

@@ -61,7 +61,8 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
     [Fact]
     public async Task A_full_archive_stops_no_write_and_history_lost_meanwhile_is_recorded_as_a_gap()
     {
-        await _node.StartAsync(_node.Options() with { SnapshotEntries = 20, TrailingEntries = 1 });
+        await _node.StartAsync(_node.Options().WithNode(node =>
+            node with { SnapshotEntries = 20, TrailingEntries = 1 }));
         await _node.PutAsync("key", "before");
         _node.BeforePut = () => throw new IOException("No space left on device");
         for (var i = 0; i < 50; i++)
@@ -91,7 +92,8 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
     [Fact]
     public async Task Compaction_of_the_log_under_a_working_archive_leaves_no_gap()
     {
-        await _node.StartAsync(_node.Options() with { SnapshotEntries = 5, TrailingEntries = 1 });
+        await _node.StartAsync(_node.Options().WithNode(node =>
+            node with { SnapshotEntries = 5, TrailingEntries = 1 }));
         var value = RandomNumberGenerator.GetBytes(1 << 20); // Several fill more than a spool's memory.
 
         // Small writes come first, because a snapshot waits until the log is larger than the last one.
@@ -146,7 +148,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
     [Fact]
     public async Task Retention_keeps_the_full_backup_that_the_oldest_retained_moment_needs()
     {
-        await _node.StartAsync(_node.Options() with { ArchiveFullInterval = TimeSpan.FromSeconds(1) });
+        await _node.StartAsync(_node.Options(archive => archive with { FullInterval = TimeSpan.FromSeconds(1) }));
         await Wait.UntilAsync("four full backups", Wait.Usual, async () =>
             await _node.PutAsync("key", $"{Guid.NewGuid()}") > 0 && _node.Survey()[0].Periods[0].Fulls.Count >= 4);
         await _node.StopAsync();
@@ -179,7 +181,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         await Wait.UntilAsync("the problem", Wait.Usual, () => _node.Status.Problem is not null);
 
         var report = new NodeReport { Name = "n1", Archive = _node.Status };
-        var finding = Assert.Single(Diagnosis.OfOneNode(report), one => one.Code == "archive-failed");
+        var finding = Assert.Single(ArchiveFindings.Of(Checkup.Of(report)), one => one.Code == "archive-failed");
         Assert.Contains($"{_node.Root} is a file, not a directory", finding.What);
         Assert.StartsWith("Move that file away", finding.ToDo);
         using var http = new HttpClient();
@@ -187,6 +189,6 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         Assert.Matches(@"(?s)\nkvorum_archive_lag_seconds \d.*\nkvorum_archive_failures_total [1-9]", metrics);
 
         report.Archive = _node.Status with { Problem = null, LagSeconds = 61 };
-        Assert.Contains(Diagnosis.OfOneNode(report), one => one.Code == "archive-lag");
+        Assert.Contains(ArchiveFindings.Of(Checkup.Of(report)), one => one.Code == "archive-lag");
     }
 }

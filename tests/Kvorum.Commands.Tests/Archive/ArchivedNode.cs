@@ -27,7 +27,7 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
 
     public KvorumServer Server => _server ?? throw new InvalidOperationException("The node is not running.");
 
-    public ArchiveStatus Status => Server.Sources.Archive()!; // It has an archive.
+    public ArchiveStatus Status => Server.Sources.Feature<ArchiveFeature>()!.Status; // It has an archive.
 
     public string Root => Folder.At(_mount);
 
@@ -39,7 +39,9 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
 
     public void Mount(string name) => _mount = name;
 
-    public ServerOptions Options() => new()
+    public ServerOptions Options(Func<ArchivingOptions, ArchivingOptions> change) => Options().With(change);
+
+    public ServerOptions Options() => new ServerOptions
     {
         Name = "n1",
         DataPath = Folder.At("n1"),
@@ -47,11 +49,9 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
         AdvertiseClientUrls = [new Uri($"http://127.0.0.1:{_port}")],
         ListenPeerUrls = [new Uri($"http://127.0.0.1:{_port + 1}")],
         InitialCluster = [new("n1", new Uri($"http://127.0.0.1:{_port + 1}"))],
-        WalSegmentBytes = 1 << 20,
+        Node = ServerOptions.Defaults.Node with { WalSegmentBytes = 1 << 20 },
         FirstNodeWait = TimeSpan.Zero,
-        Archive = "s3://hooked",
-        OpenBucket = _ => this,
-    };
+    }.With(new ArchivingOptions { Location = "s3://hooked", OpenBucket = _ => this });
 
     public async Task StartAsync(ServerOptions? options = null, bool waits = true)
     {

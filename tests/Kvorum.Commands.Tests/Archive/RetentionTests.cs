@@ -118,7 +118,7 @@ public sealed class RetentionTests : IAsyncDisposable
             _timeline.Store.Put(full.Name, Stream.Null, Cancel);
         }
 
-        await _node.StartAsync(_node.Options() with { Archive = null }, waits: false);
+        await _node.StartAsync(_node.Options().With(new ArchivingOptions()), waits: false);
         await _node.Client.PutAsync("key", "value", cancellationToken: Cancel);
         var target = new ArchiveTarget(
             _node.Options(), ArchiveSettings.Of(_node.Options())!, _node, // These options name an archive.

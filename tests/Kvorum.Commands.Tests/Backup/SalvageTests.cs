@@ -17,7 +17,7 @@ public sealed class SalvageTests : IAsyncDisposable
     private readonly TemporaryDirectory _output = new();
     private ServerOptions _options;
 
-    public SalvageTests() => _options = _node.Options() with { Archive = null };
+    public SalvageTests() => _options = _node.Options().With(new ArchivingOptions());
 
     private string Data => _options.DataPath;
 
@@ -137,7 +137,7 @@ public sealed class SalvageTests : IAsyncDisposable
     {
         const int BlockBytes = 32 * 1024;
         UseEngine("rocksdb");
-        await _node.StartAsync(_options with { SnapshotEntries = 1 }, waits: false);
+        await _node.StartAsync(_options.WithNode(node => node with { SnapshotEntries = 1 }), waits: false);
         await Wait.UntilAsync("a long manifest", 4 * Wait.Usual, async () =>
         {
             await _node.Client.PutAsync(new string('z', 1_000), "", cancellationToken: Cancel);
@@ -225,7 +225,8 @@ public sealed class SalvageTests : IAsyncDisposable
         await _node.Client.PutAsync("key 1", "", cancellationToken: Cancel);
         await _node.StopAsync();
         var first = Segment;
-        await _node.StartAsync(_options with { SnapshotEntries = 25, TrailingEntries = 1 }, waits: false);
+        await _node.StartAsync(_options.WithNode(node =>
+            node with { SnapshotEntries = 25, TrailingEntries = 1 }), waits: false);
         for (var write = 2; write <= Writes; write++)
         {
             await _node.Client.PutAsync($"key {write}", new byte[120_000], cancellationToken: Cancel);
@@ -246,7 +247,7 @@ public sealed class SalvageTests : IAsyncDisposable
     private async Task WriteAsync(string engine, bool hasSnapshot)
     {
         UseEngine(engine);
-        _options = _options with { SnapshotEntries = hasSnapshot ? 20 : null };
+        _options = _options.WithNode(node => node with { SnapshotEntries = hasSnapshot ? 20 : null });
         await _node.StartAsync(_options, waits: false);
         for (var write = 1; write <= Writes; write++)
         {

@@ -12,16 +12,16 @@ public sealed class NotesTests
     public void History_that_dwarfs_the_live_data_gets_a_note_unless_a_setting_bounds_it()
     {
         var node = Bloated(1);
-        var asEtcd = Defaults with { KeepsAllHistory = true, EngineBytesMax = 8 * GiB };
+        var asEtcd = Defaults.WithNode(node => node with { KeepsAllHistory = true }) with { EngineBytesMax = 8 * GiB };
 
         Assert.Contains("--history-bytes", Assert.Single(Own(node, Defaults)).ToDo, StringComparison.Ordinal);
         Assert.Single(Own(node, Defaults with { EngineBytesMax = long.MaxValue }));
         Assert.Single(Own(node with { TrimsHistory = false }, asEtcd));
         Assert.Empty(Own(node with { HistoryBytes = GiB }, Defaults));
         Assert.Empty(Own(node with { LiveBytes = GiB / 4 }, Defaults));
-        Assert.Empty(Own(node, Defaults with { HistoryBytesMax = 4 * GiB }));
-        Assert.Empty(Own(node, Defaults with { HistoryAge = TimeSpan.FromHours(1) }));
-        Assert.Empty(Own(node, Defaults with { HistoryRevisions = 1_000 }));
+        Assert.Empty(Own(node, Defaults.WithNode(node => node with { HistoryBytesMax = 4 * GiB })));
+        Assert.Empty(Own(node, Defaults.WithNode(node => node with { HistoryAge = TimeSpan.FromHours(1) })));
+        Assert.Empty(Own(node, Defaults.WithNode(node => node with { HistoryRevisions = 1_000 })));
         Assert.Empty(Own(node, Defaults with { EngineBytesMax = 8 * GiB }));
     }
 

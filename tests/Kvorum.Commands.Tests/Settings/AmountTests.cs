@@ -53,7 +53,7 @@ public sealed class AmountTests
             var (start, (plain, typed)) = (new ServeSettings(), forms[setting.ValueName]);
             Assert.Equal(setting.Read(start, plain), setting.Read(start, typed));
         });
-        Assert.Equal(TimeSpan.FromDays(7), Read("auto-compaction-retention", "7d").Server.HistoryAge);
+        Assert.Equal(TimeSpan.FromDays(7), Read("auto-compaction-retention", "7d").Server.Node.HistoryAge);
     }
 
     [Fact]

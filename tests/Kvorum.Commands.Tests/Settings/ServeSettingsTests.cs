@@ -65,7 +65,7 @@ public sealed class ServeSettingsTests : IDisposable
         Assert.Equal(2003, settings.Server.ElectionTimeout.TotalMilliseconds);
         Assert.Equal(102, settings.Server.HeartbeatInterval.TotalMilliseconds);
         Assert.Equal(3001, settings.Server.RequestTimeout.TotalMilliseconds);
-        Assert.Equal(10_000UL, settings.Server.TrailingEntries);
+        Assert.Equal(10_000UL, settings.Server.Node.TrailingEntries);
     }
 
     [Fact]
@@ -82,7 +82,7 @@ public sealed class ServeSettingsTests : IDisposable
             """);
         var settings = Read(Flags(), Flags(("KVORUM_CONFIG_FILE", file)));
         Assert.Equal([1, 2], settings.Server.ListenClientUrls.Select(url => url.Port));
-        Assert.Equal(65536, settings.Server.SnapshotLogBytes);
+        Assert.Equal(65536, settings.Server.Node.SnapshotLogBytes);
         Assert.True(settings.Server.AllowInsecure);
         Assert.Equal(LogLevel.Warning, settings.LogLevel);
     }
@@ -226,8 +226,8 @@ public sealed class ServeSettingsTests : IDisposable
     {
         var options = Read(Flags(("auto-compaction-mode", mode), ("auto-compaction-retention", retention)))
             .ToServerOptions();
-        Assert.Equal(milliseconds, (long?)options.HistoryAge?.TotalMilliseconds);
-        Assert.Equal(revisions, options.HistoryRevisions);
+        Assert.Equal(milliseconds, (long?)options.Node.HistoryAge?.TotalMilliseconds);
+        Assert.Equal(revisions, options.Node.HistoryRevisions);
     }
 
     [Fact]
@@ -248,7 +248,7 @@ public sealed class ServeSettingsTests : IDisposable
             (EtcdCommandLine.AsEtcd, "true"), ("auto-compaction-mode", "revision"),
             ("auto-compaction-retention", retention), ("auth-token-ttl", "999999999"))).ToServerOptions();
 
-        Assert.Equal((revisions, true), (options.HistoryRevisions, options.KeepsAllHistory));
+        Assert.Equal((revisions, true), (options.Node.HistoryRevisions, options.Node.KeepsAllHistory));
         Assert.Equal(TimeSpan.FromDays(3_660), options.Auth.TokenTtl);
         Assert.Equal(2, _warnings.Count);
     }
@@ -256,9 +256,9 @@ public sealed class ServeSettingsTests : IDisposable
     [Fact]
     public void A_lab_is_there_only_when_asked_for_and_open_to_others_only_when_that_is_said()
     {
-        Assert.Null(Read(Flags()).ToServerOptions().Lab);
-        Assert.Equal(new LabOptions(), Read(Flags(("lab", "true"))).ToServerOptions().Lab);
-        var open = Read(Flags(("lab", "true"), ("lab-remote", "true"))).ToServerOptions().Lab;
+        Assert.Null(Read(Flags()).ToServerOptions().Feature<LabOptions>());
+        Assert.Equal(new LabOptions(), Read(Flags(("lab", "true"))).ToServerOptions().Feature<LabOptions>());
+        var open = Read(Flags(("lab", "true"), ("lab-remote", "true"))).ToServerOptions().Feature<LabOptions>();
         Assert.Equal(new LabOptions { IsOpenToRemote = true }, open);
         var refused = Assert.Throws<UsageException>(() => Read(Flags(("lab-remote", "true"))));
         Assert.Contains("--lab-remote: requires --lab", refused.Message, StringComparison.Ordinal);
@@ -278,9 +278,9 @@ public sealed class ServeSettingsTests : IDisposable
         Assert.Equal("n1", options.Name);
         Assert.Equal("/tmp/n1", options.DataPath);
         Assert.Equal("t", options.InitialClusterToken);
-        Assert.Equal(1 << 20, options.SnapshotLogBytes);
-        Assert.Equal(7UL, options.TrailingEntries);
-        Assert.Equal(128 << 10, options.WalSegmentBytes);
+        Assert.Equal(1 << 20, options.Node.SnapshotLogBytes);
+        Assert.Equal(7UL, options.Node.TrailingEntries);
+        Assert.Equal(128 << 10, options.Node.WalSegmentBytes);
         Assert.True(options.AllowInsecure);
         Assert.Equal("10.0.0.1", Assert.Single(options.AdvertiseClientUrls).Host);
         var files = new TlsFiles

@@ -20,7 +20,7 @@ public sealed class UndoOrderTests : IAsyncLifetime
     private string Plan => _node.Folder.At("plan");
 
     public ValueTask InitializeAsync() =>
-        new(_node.StartAsync(_node.Options() with { Archive = null }, waits: false));
+        new(_node.StartAsync(_node.Options().With(new ArchivingOptions()), waits: false));
 
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 

@@ -1,3 +1,4 @@
+using Kvorum.Server.Lab;
 using Kvorum.Server.Tests.Hosting;
 using static Kvorum.Server.Tests.Archive.ArchivingNode;
 
@@ -31,7 +32,7 @@ public sealed class ArchiveGapTests : IAsyncDisposable
             await former.WriteAsync(bytes: 1);
             return others.All(server => server.Node.Status.LogStartIndex > end + 1);
         });
-        late = await _cluster.StartAsync(_cluster.Options(3) with { Lab = new LabOptions() });
+        late = await _cluster.StartAsync(_cluster.Options(3).With(new LabOptions()));
         await _cluster.LeadAsync(late.Node);
         Assert.NotEqual(0, late.Node.Metrics.SnapshotsInstalled);
         var next = _rig.Attach(late);
@@ -39,7 +40,7 @@ public sealed class ArchiveGapTests : IAsyncDisposable
         var revision = late.Node.Status.Revision;
 
         // The followers commit a write that is not on the leader's disk yet. That is no gap: a later step archives it.
-        var disk = late.Lab!.Disk;
+        var disk = late.Sources.Feature<FaultLab>()!.Disk;
         disk.ApplyFaults(delay: 4 * Wait.Usual, failing: null);
         await next.PutAsync();
         var archivedEarly = next.Status.Revision;
@@ -60,5 +61,6 @@ public sealed class ArchiveGapTests : IAsyncDisposable
     }
 
     private Task<KvorumServer> StartAsync(int node) =>
-        _cluster.StartAsync(_cluster.Options(node) with { SnapshotEntries = 20, TrailingEntries = 1 });
+        _cluster.StartAsync(_cluster.Options(node).WithNode(node =>
+            node with { SnapshotEntries = 20, TrailingEntries = 1 }));
 }

@@ -26,7 +26,7 @@ internal sealed class ArchiveRig : IAsyncDisposable
     public static ArchiveKey Key(byte seed) => new([.. Enumerable.Repeat(seed, 32)]);
 
     public static ServerOptions OptionsOf(TestCluster cluster) =>
-        cluster.Options(1) with { WalSegmentBytes = 1 << 20 };
+        cluster.Options(1).WithNode(node => node with { WalSegmentBytes = 1 << 20 });
 
     public static void Copy(string from, string to)
     {

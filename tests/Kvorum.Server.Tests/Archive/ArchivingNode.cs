@@ -47,7 +47,8 @@ internal sealed class ArchivingNode : IArchiveStore
 
     public Timeline Timeline => _target.Progress.Current.Timeline ?? throw new InvalidOperationException("No leader.");
 
-    public IEnumerable<Finding> Findings => Diagnosis.OfOneNode(new NodeReport { Name = "n", Archive = Status });
+    public IEnumerable<Finding> Findings =>
+        ArchiveFindings.Of(Checkup.Of(new NodeReport { Name = "n", Archive = Status }));
 
     public string[] Codes => [.. Findings.Select(finding => finding.Code)];
 

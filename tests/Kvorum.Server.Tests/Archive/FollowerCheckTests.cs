@@ -96,7 +96,8 @@ public sealed class FollowerCheckTests : IAsyncDisposable
         var leader = new ArchiveStatus("s3://b/", true, null, null, 0, $"{ArchiveFindings.NoTls}.", 1, 0);
         NodeReport[] nodes = [new() { Name = "n1", Archive = leader }, new() { Name = "n2", Archive = follower }];
 
-        var finding = Assert.Single(Diagnosis.Merge([.. nodes.SelectMany(Diagnosis.OfOneNode)], nodes));
+        var finding =
+            Assert.Single(Diagnosis.Merge([.. nodes.Select(Checkup.Of).SelectMany(ArchiveFindings.Of)], nodes));
 
         Assert.Equal("archive-failed", finding.Code);
         Assert.Contains("AWS_CA_BUNDLE", finding.ToDo);

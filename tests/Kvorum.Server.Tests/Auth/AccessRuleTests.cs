@@ -48,7 +48,7 @@ public sealed class AccessRuleTests
         await cluster.GrantAsync("READWRITE", "x");
         var observed = new SortedSet<string>(StringComparer.Ordinal);
         var server = cluster.Nodes.Servers[0];
-        foreach (var line in server.Routes.RestRoutes(lab: null).SelectMany(RestHost.OperationsOf)
+        foreach (var line in server.Routes.RestRoutes().SelectMany(RestHost.OperationsOf)
             .Select(operation => Regex.Replace(operation, "{.*?}", "x")))
         {
             observed.Add($"{await RuleOfAsync(caller => cluster.StatusAsync(caller, line))}: {line}");

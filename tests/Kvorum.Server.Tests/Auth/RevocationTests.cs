@@ -138,7 +138,8 @@ public sealed class RevocationTests
     public async Task A_lagging_follower_admits_no_anonymous_caller_and_accepts_a_new_token()
     {
         await using var cluster = await StartAsync(
-            3, options => options with { Lab = new(), ElectionTimeout = TimeSpan.FromSeconds(3) }, enables: false);
+            3, options =>
+                options.With(new LabOptions()) with { ElectionTimeout = TimeSpan.FromSeconds(3) }, enables: false);
         var leader = cluster.Nodes.Servers.FindIndex(one => one.Node.Status.Leader == one.Node.Status.Node) + 1;
         var node = (leader % 3) + 1;
         Task DelayAsync(int amount) => cluster.OkAsync(

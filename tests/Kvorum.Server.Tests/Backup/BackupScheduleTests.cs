@@ -262,7 +262,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     [Fact]
     public async Task A_backup_leaves_the_node_its_space_on_a_shared_disk()
     {
-        await _cluster.StartAsync(_cluster.Options(1) with { SnapshotLogBytes = 1L << 60 });
+        await _cluster.StartAsync(_cluster.Options(1).WithNode(node => node with { SnapshotLogBytes = 1L << 60 }));
         await PutAsync();
         await AssertFailsAsync(Schedule(), "share the data disk");
     }
@@ -310,7 +310,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     public async Task Status_metrics_and_doctor_report_the_backup(string path, string done, string age, string[] codes)
     {
         await File.WriteAllTextAsync($"{_path}/file", "", Cancel);
-        await _cluster.StartAsync(_cluster.Options(1) with { BackupPath = $"{_path}/{path}" });
+        await _cluster.StartAsync(_cluster.Options(1).With(new BackupOptions { Path = $"{_path}/{path}" }));
         await PutAsync();
 
         var status = await _cluster.GetUntilAsync(1, "/", body => body.Contains(done, StringComparison.Ordinal));
@@ -368,7 +368,8 @@ public sealed class BackupScheduleTests : IAsyncDisposable
 
     private async Task StartAsync()
     {
-        await _cluster.StartAsync(_cluster.Options(1) with { WalSegmentBytes = 1 << 20, BudgetBytes = 16 << 20 });
+        await _cluster.StartAsync(_cluster.Options(1).WithNode(node =>
+            node with { WalSegmentBytes = 1 << 20 }) with { BudgetBytes = 16 << 20 });
         await PutAsync();
     }
 

@@ -1,4 +1,5 @@
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Archive;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests.Backup;
@@ -81,7 +82,8 @@ public sealed class LostDataTests
         {
             "another token" => options with { InitialClusterToken = "another" },
             "no writes" => options,
-            _ => options with { Archive = "s3://bucket", OpenBucket = _ => new UnreadableStore() },
+            _ => options.With(
+                new ArchivingOptions { Location = "s3://bucket", OpenBucket = _ => new UnreadableStore() }),
         });
 
         Assert.Equal(204, await PutAsync(cluster, 1));
@@ -136,14 +138,16 @@ public sealed class LostDataTests
     private static string PlaceOf(TestCluster cluster) => $"{cluster.Options(1).DataPath}-kept";
 
     private static ServerOptions Keeping(TestCluster cluster, int node, bool isArchive) => isArchive
-        ? cluster.Options(node) with { Archive = PlaceOf(cluster) }
-        : cluster.Options(node) with { BackupPath = PlaceOf(cluster), BackupInterval = TimeSpan.FromSeconds(1) };
+        ? cluster.Options(node).With(new ArchivingOptions { Location = PlaceOf(cluster) })
+        : cluster.Options(node).With(new BackupOptions { Path = PlaceOf(cluster), Interval = TimeSpan.FromSeconds(1) });
 
     private static async Task BackUpAndStopAsync(KvorumServer server, bool writes = true)
     {
         var revision = writes ? await server.Node.PutTextAsync("key", "value", Cancel) : 1;
-        await Wait.UntilAsync("a backup", Wait.Usual, () => server.Sources.Archive()?.Revision >= revision
-            || server.Sources.Backup()?.File?.EndsWith($"-r{revision}.db", StringComparison.Ordinal) == true);
+        await Wait.UntilAsync("a backup", Wait.Usual, () =>
+            server.Sources.Feature<ArchiveFeature>()?.Status.Revision >= revision
+            || server.Sources.Feature<BackupFeature>()?.Status.File?.EndsWith($"-r{revision}.db",
+                StringComparison.Ordinal) == true);
         await server.StopAsync();
     }
 

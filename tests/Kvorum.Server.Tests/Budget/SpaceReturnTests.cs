@@ -53,7 +53,7 @@ public sealed class SpaceReturnTests
     [Fact]
     public void A_larger_setting_keeps_its_log()
     {
-        var patient = Alone with { SnapshotLogBytes = 4_096 * MiB };
+        var patient = Alone.WithNode(node => node with { SnapshotLogBytes = 4_096 * MiB });
 
         Assert.Equal(3_001 * MiB, SpaceReturn.ReplaceableBytes(MiB, 3_000 * MiB, Alone));
         Assert.Equal(MiB, SpaceReturn.ReplaceableBytes(MiB, 3_000 * MiB, patient));

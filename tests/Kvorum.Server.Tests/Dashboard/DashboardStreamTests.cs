@@ -67,8 +67,9 @@ public sealed class DashboardStreamTests
     public async Task A_lab_follows_a_connected_member_whose_client_url_leads_elsewhere()
     {
         await using var cluster = new TestCluster(2);
-        await cluster.StartAsync(cluster.Options(1) with { Lab = new() });
-        await cluster.StartAsync(cluster.Options(2) with { Lab = new(), AdvertiseClientUrls = [cluster.Url(1, "/")] });
+        await cluster.StartAsync(cluster.Options(1).With(new LabOptions()));
+        await cluster.StartAsync(
+            cluster.Options(2).With(new LabOptions()) with { AdvertiseClientUrls = [cluster.Url(1, "/")] });
         await cluster.GetUntilAsync(1, "/readyz", 200);
         using var page = await EventReader.OpenAsync(cluster.Http, cluster.Url(1, "/dashboard/stream"));
         await page.UntilStatesAsync("n1", "n2");

@@ -21,11 +21,14 @@ public sealed class OptionCheckTests
     public void A_program_may_set_values_outside_the_ranges_of_the_flags() => OptionCheck.Validate(Good with
     {
         RequestTimeout = TimeSpan.FromMilliseconds(1),
-        SlowSyncMax = TimeSpan.FromTicks(1),
-        SnapshotLogBytes = 1,
-        TrailingEntries = ulong.MaxValue,
-        WalSegmentBytes = 4096,
-        SnapshotBytesPerSecond = long.MaxValue,
+        Node = Good.Node with
+        {
+            SlowSyncMax = TimeSpan.FromTicks(1),
+            SnapshotLogBytes = 1,
+            TrailingEntries = ulong.MaxValue,
+            WalSegmentBytes = 4096,
+            SnapshotBytesPerSecond = long.MaxValue,
+        },
     });
 
     [Fact]
@@ -171,22 +174,23 @@ public sealed class OptionCheckTests
         Refused(
             Good with { RequestTimeout = TimeSpan.Zero },
             "--request-timeout: expected more than 0 and at most 300 s, found 0 s.");
-        Refused(Good with { SlowSyncMax = TimeSpan.Zero }, "--slow-sync-max: expected more than 0 ms, found 0 ms.");
+        Refused(Good.WithNode(node =>
+            node with { SlowSyncMax = TimeSpan.Zero }), "--slow-sync-max: expected more than 0 ms, found 0 ms.");
         Refused(
-            Good with { SnapshotBytesPerSecond = 0 },
+            Good.WithNode(node => node with { SnapshotBytesPerSecond = 0 }),
             "--snapshot-bytes-per-second: expected more than 0, found 0.");
     }
 
     [Fact]
     public void History_is_kept_by_age_or_by_number_and_never_for_no_time()
     {
-        OptionCheck.Validate(Good with { HistoryAge = TimeSpan.FromHours(1) });
-        OptionCheck.Validate(Good with { HistoryRevisions = 1_000 });
+        OptionCheck.Validate(Good.WithNode(node => node with { HistoryAge = TimeSpan.FromHours(1) }));
+        OptionCheck.Validate(Good.WithNode(node => node with { HistoryRevisions = 1_000 }));
         Refused(
-            Good with { HistoryRevisions = 0 },
+            Good.WithNode(node => node with { HistoryRevisions = 0 }),
             "--auto-compaction-retention: expected more than 0, or none, found 0.");
         Refused(
-            Good with { HistoryRevisions = 9, HistoryAge = TimeSpan.FromHours(1) },
+            Good.WithNode(node => node with { HistoryRevisions = 9, HistoryAge = TimeSpan.FromHours(1) }),
             "--auto-compaction-retention: expected a time or a number of revisions, found 01:00:00 and 9.");
     }
 

@@ -97,7 +97,7 @@ public sealed class StorageSettingsTests
     public async Task A_snapshot_is_taken_after_the_given_number_of_entries()
     {
         await using var cluster = new TestCluster(1);
-        var options = Small(cluster, 1) with { SnapshotEntries = 20 };
+        var options = Small(cluster, 1).WithNode(node => node with { SnapshotEntries = 20 });
         await cluster.StartAsync(options);
         await PutAsync(cluster, 1, "first");
         Assert.Empty(Directory.GetFiles($"{options.DataPath}/snap", "*.snap"));
@@ -165,14 +165,14 @@ public sealed class StorageSettingsTests
     }
 
     private static ServerOptions Small(TestCluster cluster, int node) =>
-        cluster.Options(node) with { WalSegmentBytes = 256 * 1024 };
+        cluster.Options(node).WithNode(node => node with { WalSegmentBytes = 256 * 1024 });
 
     /// <returns>The cluster's id.</returns>
     private static async Task<ulong> WriteAndStopAsync(TestCluster cluster)
     {
         for (var node = 1; node <= 3; node++)
         {
-            await cluster.StartAsync(Small(cluster, node) with { SnapshotEntries = 5 });
+            await cluster.StartAsync(Small(cluster, node).WithNode(node => node with { SnapshotEntries = 5 }));
         }
 
         // Without the third node, each write needs the first one's disk.

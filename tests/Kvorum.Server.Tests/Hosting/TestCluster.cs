@@ -60,8 +60,11 @@ internal sealed class TestCluster : IAsyncDisposable
         HeartbeatInterval = TimeSpan.FromMilliseconds(50),
         ElectionTimeout = TimeSpan.FromMilliseconds(500),
         FirstNodeWait = TimeSpan.Zero,
-        HasStableLeadership = TestLeadership.IsStable,
-        WalSegmentBytes = 8 * 1024 * 1024,
+        Node = ServerOptions.Defaults.Node with
+        {
+            HasStableLeadership = TestLeadership.IsStable,
+            WalSegmentBytes = 8 * 1024 * 1024,
+        },
     };
 
     private string Scheme => _certificates is null ? "http" : "https";

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Kvorum.Node;
+using Kvorum.Server.Mirror;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Security;
 
@@ -18,18 +19,18 @@ public sealed class ServerJobTests
         using var certificates = new TestCertificates();
         await using var cluster = new TestCluster(2, certificates);
         var options = Alone(cluster);
+        options = options.With(new ArchivingOptions { Location = $"{options.DataPath}-archive" })
+            .With(new BackupOptions { Path = $"{options.DataPath}-backups" })
+            .With(new MirrorOptions { Url = $"redis://127.0.0.1:{FreePorts.Block(1)}" })
+            .With(new LabOptions());
         var server = await StartAsync(cluster, (_, attempt) => attempt == 1, options with
         {
-            Archive = $"{options.DataPath}-archive",
-            BackupPath = $"{options.DataPath}-backups",
             Auth = new() { AuditLogPath = $"{options.DataPath}-audit" },
-            Mirror = $"redis://127.0.0.1:{FreePorts.Block(1)}",
-            Lab = new(),
         });
         await AddRootAsync(cluster);
         var learner = $$"""{"name":"n2","peerUrl":"https://127.0.0.1:{{cluster.PeerPort(2)}}","learner":true}""";
         await PostAsync(cluster, "/v1/members", learner);
-        await cluster.StartAsync(cluster.Options(2) with { IsExistingCluster = true, Lab = new() });
+        await cluster.StartAsync(cluster.Options(2).With(new LabOptions()) with { IsExistingCluster = true });
         await PostAsync(cluster, "/lab/faults", """{"kind":"delay","from":["n1"],"to":["n2"],"amount":50}""");
         await PostAsync(cluster, "/lab/faults", """{"kind":"clock","nodes":["n1"],"amount":2,"seconds":1}""");
         using var request = new HttpRequestMessage(HttpMethod.Post, cluster.Url(1, "/v3/watch"));
@@ -77,7 +78,7 @@ public sealed class ServerJobTests
         await using var cluster = new TestCluster(1);
         var options = cluster.Options(1);
         var folder = $"{options.DataPath}-backups";
-        options = options with { BackupPath = folder, BackupInterval = TimeSpan.FromSeconds(1), BackupsKept = 1 };
+        options = options.With(new BackupOptions { Path = folder, Interval = TimeSpan.FromSeconds(1), Kept = 1 });
         var server = await StartAsync(cluster, (_, _) => false, options);
         await cluster.Logs.WaitForAsync("Saved and verified the backup");
 

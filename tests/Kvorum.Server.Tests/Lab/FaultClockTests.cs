@@ -26,7 +26,7 @@ public sealed class FaultClockTests
         var endless = fault with { Id = "n1-2", Nodes = ["n3"], Until = null };
         var sent = new LabState("n1", 1, Running: true, Noon, [FaultJson.ReportOf(fault), FaultJson.ReportOf(endless)]);
 
-        using var book = JsonDocument.Parse(ServerJson.ToBytes(sent));
+        using var book = JsonDocument.Parse(LabJson.ToBytes(sent));
         var there = Noon.AddSeconds(secondsAhead);
         var heard = FaultJson.ReadState(book.RootElement, there);
         Assert.Equal(TimeSpan.FromSeconds(10), heard[0].Until - there);

@@ -48,7 +48,8 @@ internal sealed class LabCluster : IAsyncDisposable
     /// <summary>n1 leads, and only n2 acts on its silence. From then on, a stall causes no election.</summary>
     public static async Task<LabCluster> StartWithImpatientFollowerAsync()
     {
-        var cluster = await StartAsync(change: options => options with { HasStableLeadership = options.Name != "n2" });
+        var cluster = await StartAsync(change: options =>
+            options.WithNode(node => node with { HasStableLeadership = options.Name != "n2" }));
         await cluster._cluster.LeadAsync(cluster.Servers[0].Node);
         return cluster;
     }
@@ -58,7 +59,7 @@ internal sealed class LabCluster : IAsyncDisposable
     public Task<KvorumServer> StartNodeAsync(
         int node, LabOptions? lab = null, Func<ServerOptions, ServerOptions>? change = null)
     {
-        var options = _cluster.Options(node) with { Lab = lab ?? new LabOptions(), RequestTimeout = RequestTimeout };
+        var options = _cluster.Options(node).With(lab ?? new LabOptions()) with { RequestTimeout = RequestTimeout };
         return _cluster.StartAsync(change?.Invoke(options) ?? options);
     }
 

@@ -50,7 +50,8 @@ public sealed class LabMemberTests
         Assert.True(removal.IsSuccessStatusCode, await removal.Content.ReadAsStringAsync(LabCluster.Cancel));
 
         await LabCluster.WaitAsync("a delay of the remaining link only", () => new[] { leader, follower }.All(node =>
-            cluster.Servers[node - 1].Lab!.Faults.Active.ToArray() is [{ To: [var to] }] && to == $"n{follower}"));
+            cluster.Servers[node - 1].Sources.Feature<FaultLab>()!.Faults.Active.ToArray() is [{ To: [var to] }]
+                && to == $"n{follower}"));
         var added = await cluster.LabAsync(leader, "POST", "/nodes");
         Assert.Equal($"n{removed}", added.GetProperty("node").GetString());
     }

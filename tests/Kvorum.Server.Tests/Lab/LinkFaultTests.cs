@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Lab;
 
 namespace Kvorum.Server.Tests.Lab;
 
@@ -166,7 +167,7 @@ public sealed class LinkFaultTests
         await cluster.StartNodeAsync(3);
 
         var id = fault.GetProperty("id").GetString();
-        var faults = cluster.Servers[3].Lab!.Faults; // It was started with one.
+        var faults = cluster.Servers[3].Sources.Feature<FaultLab>()!.Faults; // It was started with one.
         await LabCluster.WaitAsync("the fault on the new node", () => faults.Active.Any(known => known.Id == id));
     }
 

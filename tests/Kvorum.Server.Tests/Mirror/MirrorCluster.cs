@@ -20,7 +20,8 @@ internal sealed class MirrorCluster : IAsyncDisposable
         var cluster = new MirrorCluster(mirrors.Length);
         for (var i = 0; i < mirrors.Length; i++)
         {
-            await cluster._cluster.StartAsync(cluster._cluster.Options(i + 1) with { Mirror = mirrors[i] });
+            await cluster._cluster.StartAsync(
+                cluster._cluster.Options(i + 1).With(new MirrorOptions { Url = mirrors[i] }));
         }
 
         await cluster._cluster.GetUntilAsync(1, "/readyz", 200);
@@ -91,7 +92,8 @@ internal sealed class MirrorCluster : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     private MirrorStatusPublisher Board(int node) =>
-        _cluster.Servers[node - 1].Sources.Mirror ?? throw new InvalidOperationException("It has no mirror.");
+        _cluster.Servers[node - 1].Sources.Feature<MirrorFeature>()?.Publisher
+        ?? throw new InvalidOperationException("It has no mirror.");
 
     private static byte[] Bytes(string text) => System.Text.Encoding.UTF8.GetBytes(text);
 }

@@ -81,7 +81,7 @@ public sealed class RedisConnectionTests : IDisposable
         await using var cluster = new Hosting.TestCluster(1);
         var url = $"rediss://127.0.0.1:{_tlsPort}?cacert={_authority.RootPath}.missing";
         var error = await Assert.ThrowsAsync<ArgumentException>(
-            () => cluster.StartAsync(cluster.Options(1) with { Mirror = url }));
+            () => cluster.StartAsync(cluster.Options(1).With(new MirrorOptions { Url = url })));
         Assert.StartsWith("--mirror cacert: cannot read", error.Message, StringComparison.Ordinal);
     }
 

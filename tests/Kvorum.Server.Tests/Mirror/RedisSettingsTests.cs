@@ -110,7 +110,8 @@ public sealed class RedisSettingsTests
     {
         await using var redis = await RedisServer.StartAsync();
         await redis.AskAsync("SET", $"session:\e[31mtoken123\n{new string('x', 5_000)}", "1");
-        await using var cluster = await SecuredCluster.StartAsync(1, options => options with { Mirror = redis.Url });
+        await using var cluster = await SecuredCluster.StartAsync(1, options =>
+            options.With(new MirrorOptions { Url = redis.Url }));
         await cluster.Nodes.Logs.WaitForAsync(@"session:\u001b[31mtoken123\nxxx");
 
         var forRoot = $"{(await cluster.OkAsync(SecuredCluster.Root, "GET /"))?["status"]?["mirror"]?["problem"]}";

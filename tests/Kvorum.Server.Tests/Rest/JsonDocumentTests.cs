@@ -39,7 +39,7 @@ public sealed partial class JsonDocumentTests
             Removed = 7,
             LastComparison = new(1, 2, 3, 4, 5, DateTimeOffset.UnixEpoch.AddMilliseconds(120)),
         });
-        var sources = new StatusSources(() => 9) { Mirror = mirror, Backup = () => new(Odd, 60, null, null, "x", 1) };
+        var sources = new StatusSources(() => 9) { Added = [new MirrorAndBackups(mirror.Current)] };
         var health = new SelfReport([new(Severity.Weak, "c", Odd, "t") { Nodes = ["n1"] }], new(1, 2), null);
         var kvorum = new FakeKvorum { Status = FakeKvorum.Leading with { Alarms = [new(2, AlarmKind.SpaceExceeded)] } };
         using var context = FakeKvorum.Context(kvorum);
@@ -48,7 +48,7 @@ public sealed partial class JsonDocumentTests
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         await using var app = builder.Build();
         var pages = new OpenPages(context, () => StatusRoutes.OwnReport(context, sources, health));
-        app.Run(new RouteTable(context, sources, () => health, pages).Build(app.Services, lab: null));
+        app.Run(new RouteTable(context, sources, () => health, pages).Build(app.Services));
         await app.StartAsync(Cancel);
         using var http = new HttpClient { BaseAddress = new Uri(app.Urls.Single()) };
 
@@ -292,4 +292,13 @@ public sealed partial class JsonDocumentTests
 
     [GeneratedRegex("""(?<="(text|advice)":")[^"]+""")]
     private static partial Regex Wording();
+
+    private sealed class MirrorAndBackups(MirrorStatus mirror) : IFeature
+    {
+        public void Describe(NodeReport report, bool isForRoot)
+        {
+            report.Mirror = MirrorJson.ReportOf(mirror, report.Revision, isForRoot);
+            report.Backup = new(Odd, 60, null, null, "x", 1);
+        }
+    }
 }

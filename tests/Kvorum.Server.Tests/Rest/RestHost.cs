@@ -57,7 +57,7 @@ internal sealed class RestHost : IAsyncDisposable
         var sources = new StatusSources(() => null);
         var pages = new OpenPages(context, () => StatusRoutes.OwnReport(context, sources, SelfReport.Empty));
         var routes = new RouteTable(context, sources, () => SelfReport.Empty, pages);
-        app.Run(routes.Build(app.Services, lab: null));
+        app.Run(routes.Build(app.Services));
         await app.StartAsync(Cancel);
         return new RestHost(app, context, kvorum, new Uri(app.Urls.Single())) { Pages = pages, Routes = routes };
     }

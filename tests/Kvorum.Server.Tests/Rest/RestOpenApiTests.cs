@@ -1,6 +1,5 @@
 using System.Net;
 using System.Text.Json;
-using Kvorum.Server.Lab;
 
 namespace Kvorum.Server.Tests.Rest;
 
@@ -28,7 +27,7 @@ public sealed class RestOpenApiTests
         await using var host = await RestHost.StartAsync();
         var described = Operations(await LoadAsync()).Select(operation => $"{operation.Method} {operation.Path}")
             .Order(StringComparer.Ordinal);
-        var served = host.Routes.RestRoutes(lab: null).SelectMany(RestHost.OperationsOf)
+        var served = host.Routes.RestRoutes().SelectMany(RestHost.OperationsOf)
             .Except(["GET /dashboard", "POST /lab/news"]) // A redirect, and a route for other nodes.
             .Order(StringComparer.Ordinal);
         Assert.Equal(served, described);
@@ -38,7 +37,7 @@ public sealed class RestOpenApiTests
     public async Task Every_described_operation_answers_as_its_route()
     {
         await using var host = await RestHost.StartAsync();
-        var ofLab = LabRoutes.Routes(null).Select(route => route.Name).ToArray(); // This node has none.
+        var ofLab = AbsentRoutes.All.Select(route => route.Name).Except(["/v1/mirror/compare"]).ToArray(); // It is off.
         foreach (var (path, method, _) in Operations(await LoadAsync())
             .Where(operation => !ofLab.Contains(operation.Path)))
         {

@@ -201,8 +201,8 @@ public sealed class RestoreTests : IDisposable
             ["listen-client-urls"] = "http://127.0.0.1:0",
             ["listen-peer-urls"] = "http://127.0.0.1:0",
         },
-        new Dictionary<string, string>(), []).ToServerOptions() with
-    { DataPath = path, WalSegmentBytes = 1 << 20 };
+        new Dictionary<string, string>(), []).ToServerOptions().WithNode(node =>
+            node with { WalSegmentBytes = 1 << 20 }) with { DataPath = path };
 
     private static string Gzip(string path)
     {

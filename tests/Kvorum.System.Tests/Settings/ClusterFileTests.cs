@@ -41,10 +41,10 @@ public sealed class ClusterFileTests : IDisposable
 
         Assert.Equal([new("n1", new("http://127.0.0.1:1")), new("n2", new("http://b:80"))], first.InitialCluster);
         Assert.Equal(first.InitialCluster, second.InitialCluster);
-        Assert.Equal((5, false, "n1.kvorum"), (first.LeaderPriority, first.PeerTls.IsSelfSigned, one.DataDir));
-        Assert.Equal((7, true, "n2.kvorum"), (second.LeaderPriority, second.PeerTls.IsSelfSigned, two.DataDir));
+        Assert.Equal((5, false, "n1.kvorum"), (first.Node.LeaderPriority, first.PeerTls.IsSelfSigned, one.DataDir));
+        Assert.Equal((7, true, "n2.kvorum"), (second.Node.LeaderPriority, second.PeerTls.IsSelfSigned, two.DataDir));
         Assert.Equal(TimeSpan.FromSeconds(2), second.ElectionTimeout);
-        Assert.Equal(9, Read(file, ("name", "n2"), ("leader-priority", "9")).Server.LeaderPriority);
+        Assert.Equal(9, Read(file, ("name", "n2"), ("leader-priority", "9")).Server.Node.LeaderPriority);
     }
 
     [Fact]

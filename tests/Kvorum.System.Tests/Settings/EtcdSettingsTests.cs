@@ -18,10 +18,11 @@ public sealed class EtcdSettingsTests : IDisposable
     public void Started_as_etcd_a_node_moves_leadership_for_latency_only_on_request()
     {
         var asEtcd = new Dictionary<string, string> { [EtcdCommandLine.AsEtcd] = "true" };
-        Assert.True(Read([]).ToServerOptions().MovesLeaderForLatency);
-        Assert.False(Read(new() { ["leader-latency-moves"] = "false" }).ToServerOptions().MovesLeaderForLatency);
-        Assert.False(Read(asEtcd).ToServerOptions().MovesLeaderForLatency);
-        Assert.True(Read(new(asEtcd) { ["leader-latency-moves"] = "true" }).ToServerOptions().MovesLeaderForLatency);
+        Assert.True(Read([]).ToServerOptions().Node.MovesLeaderForLatency);
+        Assert.False(Read(new() { ["leader-latency-moves"] = "false" }).ToServerOptions().Node.MovesLeaderForLatency);
+        Assert.False(Read(asEtcd).ToServerOptions().Node.MovesLeaderForLatency);
+        Assert.True(
+            Read(new(asEtcd) { ["leader-latency-moves"] = "true" }).ToServerOptions().Node.MovesLeaderForLatency);
     }
 
     [Fact]
@@ -294,9 +295,9 @@ public sealed class EtcdSettingsTests : IDisposable
             ["ETCD_NMAE"] = "a",
         }).Server;
         Assert.Equal((2001, 102), (options.ElectionTimeout.TotalMilliseconds, options.HeartbeatInterval.Milliseconds));
-        Assert.Equal((6UL, 2), (options.TrailingEntries, options.SnapshotEntries));
+        Assert.Equal((6UL, 2), (options.Node.TrailingEntries, options.Node.SnapshotEntries));
         Assert.Contains("ETCD_NMAE", Assert.Single(_warnings), StringComparison.Ordinal);
-        Assert.Equal(1, Read(new(flags) { [EtcdCommandLine.AsEtcd] = "true" }).Server.SnapshotEntries);
+        Assert.Equal(1, Read(new(flags) { [EtcdCommandLine.AsEtcd] = "true" }).Server.Node.SnapshotEntries);
         Assert.Throws<UsageException>(() => Read([], new() { ["ETCD_DISCOVERY_SRV"] = "a" }));
     }
 

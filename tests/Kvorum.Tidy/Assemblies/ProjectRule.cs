@@ -29,7 +29,7 @@ internal sealed record ProjectRule(
     private static readonly string[] WholeServer =
     [
         "Kvorum.Server", "Kvorum.Server.Backup", "Kvorum.Server.Api", "Kvorum.Server.Hosting",
-        "Kvorum.Server.Buckets",
+        "Kvorum.Server.Buckets", "Kvorum.Server.Lab", "Kvorum.Server.Mirror",
     ];
 
     public static IReadOnlyList<ProjectRule> All { get; } =
@@ -57,6 +57,8 @@ internal sealed record ProjectRule(
             ServerPackages),
         new("Kvorum.Server.Buckets", "Kvorum.Server.Buckets", ["Kvorum.Server", "Kvorum.Server.Backup"],
             ["AWSSDK.S3", "AWSSDK.SecurityToken", "AWSSDK.SSO", "AWSSDK.SSOOIDC"]),
+        new("Kvorum.Server.Lab", "Kvorum.Server.Lab", [.. BelowServer, "Kvorum.Server"], []),
+        new("Kvorum.Server.Mirror", "Kvorum.Server.Mirror", [.. BelowServer, "Kvorum.Server"], []),
         new("Kvorum.Orleans", "Kvorum.Orleans", ["Kvorum.Client"], ["Microsoft.Orleans.Reminders"]),
         new("Kvorum.ServiceDiscovery", "Kvorum.ServiceDiscovery", ["Kvorum.Client"],
             ["Microsoft.Extensions.ServiceDiscovery"]),

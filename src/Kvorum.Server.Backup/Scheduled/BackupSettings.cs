@@ -11,17 +11,18 @@ internal sealed partial record BackupSettings(string Directory, TimeSpan Interva
     /// <exception cref="ArgumentException">A setting is wrong.</exception>
     public static BackupSettings? Of(ServerOptions options)
     {
-        if (options.BackupPath is null)
+        var given = BackupOptions.Of(options);
+        if (given.Path is null)
         {
             OptionCheck.Require(
-                options is { BackupInterval: null, BackupsKept: null }, "backup-dir",
+                given is { Interval: null, Kept: null }, "backup-dir",
                 "a directory, because --backup-interval or --backup-keep is set", "none");
             return null;
         }
 
-        var path = ResolvePath(options.BackupPath);
-        var interval = options.BackupInterval ?? TimeSpan.FromHours(1);
-        var kept = options.BackupsKept ?? 24;
+        var path = ResolvePath(given.Path);
+        var interval = given.Interval ?? TimeSpan.FromHours(1);
+        var kept = given.Kept ?? 24;
         var relative = Path.GetRelativePath(options.RootPath, path);
         OptionCheck.Require(
             Path.IsPathRooted(relative) || relative.Split(Path.DirectorySeparatorChar)[0] == "..", "backup-dir",

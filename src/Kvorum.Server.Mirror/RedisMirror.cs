@@ -26,13 +26,10 @@ internal sealed class RedisMirror(
 
     public MirrorStatusPublisher Publisher { get; } = new(target.ToString());
 
-    /// <summary>Creates the configured mirror; null if there is none.</summary>
-    public static RedisMirror? Of(ServerContext context, ILoggerFactory loggers) => context.Options.Mirror is { } url
-        ? new RedisMirror(
-            MirrorTarget.Parse(url), context.Gate.ForServer(), context.Options.MirrorCompareInterval,
-            () => context.Lifetime.NodeStreamsEnd, () => NeedsLogin(context.Gate), context.Options.DataPath,
-            loggers.CreateLogger<RedisMirror>(), context.Time)
-        : null;
+    public static RedisMirror Of(
+        ServerContext context, MirrorTarget target, TimeSpan compareInterval, ILoggerFactory loggers) => new(
+        target, context.Gate.ForServer(), compareInterval, () => context.Lifetime.NodeStreamsEnd,
+        () => NeedsLogin(context.Gate), context.Options.DataPath, loggers.CreateLogger<RedisMirror>(), context.Time);
 
     /// <summary>Runs until it is stopped, and leaves the data in Redis.</summary>
     public async Task RunAsync(CancellationToken stop)

@@ -1,19 +1,12 @@
-using Kvorum.Server.Mirror;
+namespace Kvorum.Server.Mirror;
 
-namespace Kvorum.Server;
-
-/// <summary>Writes the Redis mirror's metrics, if the node has a mirror.</summary>
+/// <summary>Writes the Redis mirror's metrics.</summary>
 internal static class MirrorMetrics
 {
     private static readonly MirrorState[] States = Enum.GetValues<MirrorState>();
 
-    public static void Write(PrometheusWriter page, MirrorStatus? mirror, long revision)
+    public static void Write(PrometheusWriter page, MirrorStatus mirror, long revision)
     {
-        if (mirror is null)
-        {
-            return;
-        }
-
         page.Header("kvorum_mirror_state", "1 for the Redis mirror's current state, 0 for the others.", "gauge");
         foreach (var state in States)
         {

@@ -71,14 +71,6 @@ internal static class Diagnosis
         return Merge(observed, checkup.Responding.Select(node => node.Now));
     }
 
-    /// <summary>Applies only the rules that can be evaluated from a single node's report.</summary>
-    public static IEnumerable<Finding> OfOneNode(NodeReport node)
-    {
-        var checkup = new Checkup([new NodeCheckup(null, node)], null, 0);
-        return DiskFindings.Of(checkup).Concat(HistoryFindings.Of(checkup)).Concat(BackupFindings.Of(checkup))
-            .Concat(ArchiveFindings.Of(checkup));
-    }
-
     /// <summary>
     /// Merges the given findings with the problems from the nodes' own self-checks. A finding that is only a symptom of
     /// another finding in the result is dropped.

@@ -8,10 +8,6 @@ namespace Kvorum.Server;
 /// </summary>
 internal static partial class OptionNames
 {
-    /// <summary>Rewrites a message's flag names if the node is embedded.</summary>
-    public static string For(ServerOptions options, string message) =>
-        options.IsEmbedded ? InProperties(message) : message;
-
     /// <summary>
     /// Replaces each known command-line flag in a message with the name of the matching <c>KvorumOptions</c> property.
     /// Other text is unchanged.
@@ -20,9 +16,7 @@ internal static partial class OptionNames
         message.Replace("--initial-cluster-state existing", "--initial-cluster-state", StringComparison.Ordinal),
         match => PropertyOf(match.Groups["flag"].Value) is { } name ? $"{nameof(KvorumOptions)}.{name}" : match.Value);
 
-    private static string? PropertyOf(string flag) =>
-        ScalarSettings.All.FirstOrDefault(row => row.Name == flag)?.Property
-        ?? KvorumOptions.PropertyNames.GetValueOrDefault(flag);
+    private static string? PropertyOf(string flag) => KvorumOptions.PropertyNames.GetValueOrDefault(flag);
 
     /// <summary>Matches "--flag", or a hyphenated word that may be a flag without its dashes.</summary>
     [GeneratedRegex(@"(?<![^\s(])(?:--(?<flag>[a-z]+(?:-[a-z]+)*)|(?<flag>[a-z]+(?:-[a-z]+)+))(?![^\s:.,;)])")]

@@ -63,8 +63,7 @@ internal sealed class LabNode : IDisposable
 
     public void Campaign(bool skipsPreVote) => _host.Node.Campaign(skipsPreVote);
 
-    /// <summary>Returns control of the node to the server, which is shutting down.</summary>
-    /// <returns>Whether the node is running, so that the caller must close it.</returns>
+    /// <inheritdoc cref="ILab.LeaveAsync"/>
     public async Task<bool> LeaveAsync()
     {
         _isClosed = true;

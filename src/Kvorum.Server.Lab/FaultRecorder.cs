@@ -50,7 +50,8 @@ internal sealed class FaultRecorder(string node, Recording recording)
         ServerJson.Write(json, "nodes", fault.Nodes);
         if (fault.Groups.Count > 0)
         {
-            ServerJson.Write(json, "groups", fault.Groups);
+            json.WritePropertyName("groups");
+            JsonSerializer.Serialize(json, fault.Groups, LabJson.Default.IReadOnlyListIReadOnlyListString);
         }
 
         if (fault.Amount is { } amount)

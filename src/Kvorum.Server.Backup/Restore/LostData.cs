@@ -30,10 +30,13 @@ internal sealed class LostData(ServerContext context, IArchiveStore? archive)
 
     private RequestGate Gate => context.Gate;
 
+    private string? ArchiveLocation => ArchivingOptions.Of(context.Options).Location;
+
     /// <summary>Whether the node must run the check. Creates the marker file if the directory is new.</summary>
     public static bool IsSuspected(ServerOptions options, MemberMetadata metadata, bool isNew)
     {
-        if (options is { BackupPath: null, Archive: null } or { IsExistingCluster: true } or { IsTemporary: true }
+        if ((BackupOptions.Of(options).Path is null && ArchivingOptions.Of(options).Location is null)
+            || options is { IsExistingCluster: true } or { IsTemporary: true }
             || metadata is { IsJoined: true } or { Snapshot: not null })
         {
             return false;
@@ -58,7 +61,7 @@ internal sealed class LostData(ServerContext context, IArchiveStore? archive)
     private async Task RunAsync(CancellationToken stop)
     {
         var locations = Locations(stop);
-        var interval = ArchiveSettings.IsBucket(context.Options.Archive ?? "") ? BucketInterval : DirectoryInterval;
+        var interval = ArchiveSettings.IsBucket(ArchiveLocation ?? "") ? BucketInterval : DirectoryInterval;
         while (true)
         {
             var (backup, mayBeUnmounted) = await Task.Factory.StartNew(
@@ -102,7 +105,7 @@ internal sealed class LostData(ServerContext context, IArchiveStore? archive)
             BackupSettings.Of(context.Options) is { Directory: var directory }
                 ? new(() => FormerBackup.InDirectory(directory, status.ClusterId, status.Incarnation))
                 : null,
-            archive is not null && context.Options.Archive is { } text && ArchiveSettings.Resolve(text) is var place
+            archive is not null && ArchiveLocation is { } text && ArchiveSettings.Resolve(text) is var place
                 ? new(() => FormerBackup.InArchive(
                     archive, place, status.ClusterId, new LastTimeline(context.Options.DataPath, place).Read(), stop))
                 : null,

@@ -1,9 +1,13 @@
+using Kvorum.Node;
+using Kvorum.Server.Lab;
+using Microsoft.Extensions.Logging;
+
 namespace Kvorum.Server;
 
 /// <summary>
 /// Enables fault injection on this node and its links through the <c>/lab</c> routes. Use it only with disposable data.
 /// </summary>
-internal sealed record LabOptions
+internal sealed record LabOptions : ILabFactory
 {
     /// <summary>
     /// Whether the <c>/lab</c> routes accept requests from other machines. By default they accept only local requests.
@@ -16,4 +20,7 @@ internal sealed record LabOptions
     /// must not block. The default is null, which means that there is no supervisor.
     /// </summary>
     public Action<string>? AskOwner { get; init; }
+
+    public ILab Create(ServerOptions server, Recording recording, JobRunner jobs, ILogger logger, TimeProvider time) =>
+        new FaultLab(this, server.Name, recording, jobs, logger, time);
 }

@@ -6,8 +6,6 @@ namespace Kvorum.Server;
 /// </summary>
 public sealed class KvorumOptions
 {
-    private static readonly ServerOptions Defaults = ServerOptions.Defaults;
-
     /// <summary>
     /// This node's name, which is unique in its cluster: letters, digits and any of -_.:@+. Keep it stable, because the
     /// default data path contains it. Default: the name given to <c>AddKvorum</c>, or else "node". Required if
@@ -50,12 +48,20 @@ public sealed class KvorumOptions
     /// Declares that the cluster of <see cref="Members"/> already exists. A node without data then never creates an
     /// empty cluster: it rejoins if the others have a quorum within 60 s, and otherwise fails to start. Default: false.
     /// </summary>
-    public bool IsExistingCluster { get; set; }
+    public bool IsExistingCluster
+    {
+        get => Server.IsExistingCluster;
+        set => Server = Server with { IsExistingCluster = value };
+    }
 
     /// <summary>
     /// Distinguishes clusters with the same members; part of the cluster id. Default: "kvorum-cluster".
     /// </summary>
-    public string ClusterToken { get; set; } = Defaults.InitialClusterToken;
+    public string ClusterToken
+    {
+        get => Server.InitialClusterToken;
+        set => Server = Server with { InitialClusterToken = value };
+    }
 
     /// <summary>
     /// Separates clusters whose other settings are equal, such as one manifest in two Kubernetes namespaces. Nodes with
@@ -74,106 +80,202 @@ public sealed class KvorumOptions
     public List<Uri> AdvertiseClientUrls { get; } = [];
 
     /// <summary>The time between a leader's heartbeats; at least 10 ms. Default: 100 ms.</summary>
-    public TimeSpan HeartbeatInterval { get; set; } = Defaults.HeartbeatInterval;
+    public TimeSpan HeartbeatInterval
+    {
+        get => Server.HeartbeatInterval;
+        set => Server = Server with { HeartbeatInterval = value };
+    }
 
     /// <summary>
     /// The minimum time without a heartbeat before an election starts, from 5 heartbeats to 50 s. Default: 1 s.
     /// </summary>
-    public TimeSpan ElectionTimeout { get; set; } = Defaults.ElectionTimeout;
+    public TimeSpan ElectionTimeout
+    {
+        get => Server.ElectionTimeout;
+        set => Server = Server with { ElectionTimeout = value };
+    }
 
     /// <summary>
     /// This node's leader priority, from 0 to 100. The healthy voter with the highest priority leads, and a voter with
     /// 0 leads only if no other can. Default: 1.
     /// </summary>
-    public int LeaderPriority { get; set; } = Defaults.LeaderPriority;
+    public int LeaderPriority
+    {
+        get => Server.Node.LeaderPriority;
+        set => Server = Server.WithNode(node => node with { LeaderPriority = value });
+    }
 
     /// <summary>Whether a leader transfers leadership to a voter that would commit much faster. Default true.</summary>
-    public bool MovesLeaderForLatency { get; set; } = Defaults.MovesLeaderForLatency;
+    public bool MovesLeaderForLatency
+    {
+        get => Server.Node.MovesLeaderForLatency;
+        set => Server = Server.WithNode(node => node with { MovesLeaderForLatency = value });
+    }
 
     /// <summary>
     /// How long a request may wait for a leader or a quorum; at most 5 min. Default: 5 s. It applies to network
     /// requests, and to in-process calls that read or write text or JSON values. The methods of
     /// <see cref="Node.IKvorum"/> take their own timeout.
     /// </summary>
-    public TimeSpan RequestTimeout { get; set; } = Defaults.RequestTimeout;
+    public TimeSpan RequestTimeout
+    {
+        get => Server.RequestTimeout;
+        set => Server = Server with { RequestTimeout = value };
+    }
 
     /// <summary>
     /// How long a node that has never had another member delays its start, so that a cluster which lists it can show
     /// that its disk was wiped. Default 1.5 s, at most 1 min. A node without a <see cref="PeerUrl"/> never waits.
     /// </summary>
-    public TimeSpan FirstNodeWait { get; set; } = Defaults.FirstNodeWait;
+    public TimeSpan FirstNodeWait
+    {
+        get => Server.FirstNodeWait;
+        set => Server = Server with { FirstNodeWait = value };
+    }
 
     /// <summary>
     /// The store's quota in bytes. Above it, the NOSPACE alarm makes the cluster refuse puts. Default: half of the
     /// process's memory limit, or no limit with RocksDB.
     /// </summary>
-    public long? EngineBytesMax { get; set; }
+    public long? EngineBytesMax
+    {
+        get => Server.EngineBytesMax;
+        set => Server = Server with { EngineBytesMax = value };
+    }
 
     /// <inheritdoc cref="ServerOptions.RequestBytesMax"/>
-    public long RequestBytesMax { get; set; } = Defaults.RequestBytesMax;
+    public long RequestBytesMax
+    {
+        get => Server.RequestBytesMax;
+        set => Server = Server with { RequestBytesMax = value };
+    }
 
     /// <inheritdoc cref="ServerOptions.TxnOperationsMax"/>
-    public long TxnOperationsMax { get; set; } = Defaults.TxnOperationsMax;
+    public long TxnOperationsMax
+    {
+        get => Server.TxnOperationsMax;
+        set => Server = Server with { TxnOperationsMax = value };
+    }
 
     /// <summary>
     /// Automatic compaction discards history older than this. Default: history is kept until space runs out.
     /// </summary>
-    public TimeSpan? HistoryAge { get; set; }
+    public TimeSpan? HistoryAge
+    {
+        get => Server.Node.HistoryAge;
+        set => Server = Server.WithNode(node => node with { HistoryAge = value });
+    }
 
     /// <summary>
     /// The number of recent revisions that automatic compaction keeps. Cannot be combined with
     /// <see cref="HistoryAge"/>. Default: not set.
     /// </summary>
-    public long? HistoryRevisions { get; set; }
+    public long? HistoryRevisions
+    {
+        get => Server.Node.HistoryRevisions;
+        set => Server = Server.WithNode(node => node with { HistoryRevisions = value });
+    }
 
-    /// <inheritdoc cref="ServerOptions.KeepsAllHistory"/>
-    public bool KeepsAllHistory { get; set; }
+    /// <inheritdoc cref="Node.NodeOptions.KeepsAllHistory"/>
+    public bool KeepsAllHistory
+    {
+        get => Server.Node.KeepsAllHistory;
+        set => Server = Server.WithNode(node => node with { KeepsAllHistory = value });
+    }
 
-    /// <inheritdoc cref="ServerOptions.HistoryBytesMax"/>
-    public long HistoryBytesMax { get; set; }
+    /// <inheritdoc cref="Node.NodeOptions.HistoryBytesMax"/>
+    public long HistoryBytesMax
+    {
+        get => Server.Node.HistoryBytesMax;
+        set => Server = Server.WithNode(node => node with { HistoryBytesMax = value });
+    }
 
     /// <summary>The directory for scheduled backups, relative to the content root. Default: no backups.</summary>
-    public string? BackupPath { get; set; }
+    public string? BackupPath
+    {
+        get => BackupOptions.Of(Server).Path;
+        set => Server = Server.With(BackupOptions.Of(Server) with { Path = value });
+    }
 
     /// <summary>Time between backups, from 1 second to 366 days. Default: 1 hour.</summary>
-    public TimeSpan? BackupInterval { get; set; }
+    public TimeSpan? BackupInterval
+    {
+        get => BackupOptions.Of(Server).Interval;
+        set => Server = Server.With(BackupOptions.Of(Server) with { Interval = value });
+    }
 
     /// <summary>How many of its backups this node keeps, from 1 to 10,000. Default: 24.</summary>
-    public int? BackupsKept { get; set; }
+    public int? BackupsKept
+    {
+        get => BackupOptions.Of(Server).Kept;
+        set => Server = Server.With(BackupOptions.Of(Server) with { Kept = value });
+    }
 
     /// <summary>
     /// The archive for continuous backup: a directory that all nodes share, relative to the content root.
     /// </summary>
-    public string? Archive { get; set; }
+    public string? Archive
+    {
+        get => ArchivingOptions.Of(Server).Location;
+        set => Server = Server.With(ArchivingOptions.Of(Server) with { Location = value });
+    }
 
     /// <summary>A file with the 32-byte key that encrypts the archive. Default: no encryption.</summary>
-    public string? ArchiveKeyPath { get; set; }
+    public string? ArchiveKeyPath
+    {
+        get => ArchivingOptions.Of(Server).KeyPath;
+        set => Server = Server.With(ArchivingOptions.Of(Server) with { KeyPath = value });
+    }
 
     /// <summary>How far back the archive can restore, from 1 second to 10 years. Default: 7 days.</summary>
-    public TimeSpan? ArchiveRetention { get; set; }
+    public TimeSpan? ArchiveRetention
+    {
+        get => ArchivingOptions.Of(Server).Retention;
+        set => Server = Server.With(ArchivingOptions.Of(Server) with { Retention = value });
+    }
 
     /// <summary>The longest time between full backups in the archive, at least 1 second. Default: 1 day.</summary>
-    public TimeSpan? ArchiveFullInterval { get; set; }
+    public TimeSpan? ArchiveFullInterval
+    {
+        get => ArchivingOptions.Of(Server).FullInterval;
+        set => Server = Server.With(ArchivingOptions.Of(Server) with { FullInterval = value });
+    }
 
     /// <summary>
     /// The pause between writing one log file to the archive and the next, 100 ms to 5 s. Default: 400 ms.
     /// </summary>
-    public TimeSpan? ArchiveInterval { get; set; }
+    public TimeSpan? ArchiveInterval
+    {
+        get => ArchivingOptions.Of(Server).Interval;
+        set => Server = Server.With(ArchivingOptions.Of(Server) with { Interval = value });
+    }
 
     /// <summary>Tokens, password hashing, the audit log, and credentials for joining.</summary>
-    public AuthOptions Auth { get; set; } = new();
+    public AuthOptions Auth
+    {
+        get => Server.Auth;
+        set => Server = Server with { Auth = value };
+    }
 
     /// <summary>
     /// The number of bytes by which the log may grow before a snapshot is taken. Low disk space lowers this limit. With
     /// the memory engine, the log must also have grown by the size of the last snapshot. Default: 256 MiB.
     /// </summary>
-    public long SnapshotLogBytes { get; set; } = Defaults.SnapshotLogBytes;
+    public long SnapshotLogBytes
+    {
+        get => Server.Node.SnapshotLogBytes;
+        set => Server = Server.WithNode(node => node with { SnapshotLogBytes = value });
+    }
 
     /// <summary>
     /// The largest size of a log segment in bytes. The log has at least two segments. Default: 16 MiB, a quarter of a
     /// standalone server's default.
     /// </summary>
-    public long WalSegmentBytes { get; set; } = 16L * 1024 * 1024;
+    public long WalSegmentBytes
+    {
+        get => Server.Node.WalSegmentBytes;
+        set => Server = Server.WithNode(node => node with { WalSegmentBytes = value });
+    }
 
     /// <summary>
     /// Origins, such as <c>https://shop.example</c>, that may make browser requests to this node; "*" for any. Include
@@ -182,16 +284,28 @@ public sealed class KvorumOptions
     public List<string> AllowedOrigins { get; } = [];
 
     /// <summary>The TLS files for https:// URLs in <see cref="ClientUrls"/>.</summary>
-    public TlsFiles ClientTls { get; set; } = new();
+    public TlsFiles ClientTls
+    {
+        get => Server.ClientTls;
+        set => Server = Server with { ClientTls = value };
+    }
 
     /// <summary>The TLS files for https:// peer URLs, for both incoming and outgoing connections.</summary>
-    public TlsFiles PeerTls { get; set; } = new();
+    public TlsFiles PeerTls
+    {
+        get => Server.PeerTls;
+        set => Server = Server with { PeerTls = value };
+    }
 
     /// <summary>
     /// Allows plaintext for peers and clients, and a peer port without a CA, on addresses other than loopback. Anybody
     /// on that network can then read and write the data.
     /// </summary>
-    public bool AllowInsecure { get; set; }
+    public bool AllowInsecure
+    {
+        get => Server.AllowInsecure;
+        set => Server = Server with { AllowInsecure = value };
+    }
 
     /// <summary>
     /// Whether the JSON calls of <see cref="Node.IKvorum"/> and the node's own client refuse a value that would come
@@ -199,13 +313,19 @@ public sealed class KvorumOptions
     /// </summary>
     public bool RefusesChangedValues { get; set; } = true;
 
-    /// <inheritdoc cref="ServerOptions.HasStableLeadership"/>
-    internal bool HasStableLeadership { get; set; }
+    /// <inheritdoc cref="Node.NodeOptions.HasStableLeadership"/>
+    internal bool HasStableLeadership
+    {
+        get => Server.Node.HasStableLeadership;
+        set => Server = Server.WithNode(node => node with { HasStableLeadership = value });
+    }
 
     /// <summary>
-    /// The storage engine. It is not public, because configuration binding would try to construct it.
+    /// The one copy of the settings that the server takes unchanged. It is not public, because configuration binding
+    /// would fill it.
     /// </summary>
-    internal StorageEngine? Engine { get; private set; }
+    internal ServerOptions Server { get; private set; } =
+        ServerOptions.Defaults.WithNode(node => node with { WalSegmentBytes = 16L * 1024 * 1024 });
 
     /// <summary>
     /// Replaces the memory engine. The package <c>Kvorum.RocksDb</c> calls this in <c>UseRocksDb</c>.
@@ -214,11 +334,11 @@ public sealed class KvorumOptions
     internal KvorumOptions UseEngine(StorageEngine engine)
     {
         ArgumentNullException.ThrowIfNull(engine);
-        Engine = engine;
+        Server = Server with { Engine = engine };
         return this;
     }
 
-    /// <summary>Maps each flag that is not in <see cref="ScalarSettings"/> to its property name.</summary>
+    /// <summary>Maps each flag to the name of its property.</summary>
     internal static readonly Dictionary<string, string> PropertyNames = new()
     {
         ["name"] = nameof(Name),
@@ -232,6 +352,15 @@ public sealed class KvorumOptions
         ["join"] = nameof(JoinUrls),
         ["listen-client-urls"] = nameof(ClientUrls),
         ["advertise-client-urls"] = nameof(AdvertiseClientUrls),
+        ["max-request-bytes"] = nameof(RequestBytesMax),
+        ["max-txn-ops"] = nameof(TxnOperationsMax),
+        ["heartbeat-interval"] = nameof(HeartbeatInterval),
+        ["election-timeout"] = nameof(ElectionTimeout),
+        ["request-timeout"] = nameof(RequestTimeout),
+        ["first-node-wait"] = nameof(FirstNodeWait),
+        ["snapshot-log-bytes"] = nameof(SnapshotLogBytes),
+        ["wal-segment-bytes"] = nameof(WalSegmentBytes),
+        ["leader-priority"] = nameof(LeaderPriority),
         ["quota-backend-bytes"] = nameof(EngineBytesMax),
         ["auto-compaction-retention"] = $"{nameof(HistoryAge)} or {nameof(HistoryRevisions)}",
         ["history-bytes"] = nameof(HistoryBytesMax),
@@ -264,43 +393,5 @@ public sealed class KvorumOptions
         ["peer-trusted-ca-file"] = $"{nameof(PeerTls)}.{nameof(TlsFiles.TrustedCaPath)}",
         ["peer-client-cert-auth"] = $"{nameof(PeerTls)}.{nameof(TlsFiles.DemandsCertificate)}",
         ["peer-cert-allowed-cn"] = $"{nameof(PeerTls)}.{nameof(TlsFiles.AllowedCommonName)}",
-    };
-
-    /// <summary>Copies the settings that the server uses unchanged.</summary>
-    internal ServerOptions ToServerOptions() => ServerOptions.Defaults with
-    {
-        Engine = Engine,
-        ListenClientUrls = [.. ClientUrls],
-        InitialClusterToken = ClusterToken,
-        ClusterScope = ClusterScope ?? "",
-        IsExistingCluster = IsExistingCluster,
-        HeartbeatInterval = HeartbeatInterval,
-        ElectionTimeout = ElectionTimeout,
-        LeaderPriority = LeaderPriority,
-        MovesLeaderForLatency = MovesLeaderForLatency,
-        HasStableLeadership = HasStableLeadership,
-        RequestTimeout = RequestTimeout,
-        FirstNodeWait = FirstNodeWait,
-        SnapshotLogBytes = SnapshotLogBytes,
-        WalSegmentBytes = WalSegmentBytes,
-        EngineBytesMax = EngineBytesMax,
-        RequestBytesMax = RequestBytesMax,
-        TxnOperationsMax = TxnOperationsMax,
-        HistoryAge = HistoryAge,
-        HistoryRevisions = HistoryRevisions,
-        KeepsAllHistory = KeepsAllHistory,
-        HistoryBytesMax = HistoryBytesMax,
-        BackupInterval = BackupInterval,
-        BackupsKept = BackupsKept,
-        Archive = Archive,
-        ArchiveKeyPath = ArchiveKeyPath,
-        ArchiveRetention = ArchiveRetention,
-        ArchiveFullInterval = ArchiveFullInterval,
-        ArchiveInterval = ArchiveInterval,
-        Auth = Auth,
-        AllowedOrigins = [.. AllowedOrigins],
-        ClientTls = ClientTls,
-        PeerTls = PeerTls,
-        AllowInsecure = AllowInsecure,
     };
 }

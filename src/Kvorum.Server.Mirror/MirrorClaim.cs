@@ -10,9 +10,7 @@ namespace Kvorum.Server.Mirror;
 /// </summary>
 internal sealed class MirrorClaim(string dataPath, MirrorTarget target, ILogger logger)
 {
-    public const string FileName = "mirror";
-
-    private readonly string _path = Path.Combine(dataPath, FileName);
+    private readonly string _path = Path.Combine(dataPath, DataPathCheck.MirrorFileName);
     private readonly string _line = $"{target}\n";
     private bool _isMade;
 

@@ -9,7 +9,7 @@ namespace Kvorum.Server.Lab;
 /// Fault injection on one node: tracks the faults of the whole cluster, and applies those that affect this node and its
 /// links.
 /// </summary>
-internal sealed class FaultLab : IDisposable
+internal sealed class FaultLab : ILab
 {
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
@@ -25,20 +25,21 @@ internal sealed class FaultLab : IDisposable
     /// <summary>The members' names at the last maintenance.</summary>
     private string[] _members = [];
 
-    public FaultLab(ServerOptions options, Recording recording, JobRunner jobs, ILogger logger, TimeProvider time)
+    public FaultLab(
+        LabOptions options, string name, Recording recording, JobRunner jobs, ILogger logger, TimeProvider time)
     {
-        Options = options.Lab ?? new LabOptions();
-        Owner = new ProcessOwner(Options.AskOwner, options.Name);
-        Name = options.Name;
+        Options = options;
+        Owner = new ProcessOwner(Options.AskOwner, name);
+        Name = name;
         Jobs = jobs;
         Disk = new FaultyDisk(time);
         Clock = new SkewedClock(time);
         _logger = logger;
         _time = time;
         _refusals = new LogThrottle(time);
-        _recorder = new FaultRecorder(options.Name, recording);
+        _recorder = new FaultRecorder(name, recording);
         Faults = new FaultRegistry(
-            options.Name, jobs.ClockFor(Job.LabExpiry), Apply, expired => StartAction(() => OnExpiredAsync(expired)));
+            name, jobs.ClockFor(Job.LabExpiry), Apply, expired => StartAction(() => OnExpiredAsync(expired)));
         _maintenance = jobs.ClockFor(Job.LabUpkeep).CreateTimer(
             static lab => ((FaultLab)lab!).RunMaintenance(), this, LabLimits.MaintenanceInterval,
             LabLimits.MaintenanceInterval);
@@ -63,6 +64,12 @@ internal sealed class FaultLab : IDisposable
     public FaultGossip Gossip => _gossip ?? throw new InvalidOperationException("The lab has not started.");
 
     public LabNode Node => _node ?? throw new InvalidOperationException("The lab has not started.");
+
+    NodeLab ILab.Disk => Disk.Lab;
+
+    TimeProvider ILab.Clock => Clock;
+
+    Task ILab.Stopped => Node.Stopped;
 
     /// <summary>The sorted names of all nodes, including this one.</summary>
     public IReadOnlyList<string> Names
@@ -92,20 +99,22 @@ internal sealed class FaultLab : IDisposable
         return Names;
     }
 
-    /// <summary>Wraps the node's transport in one that injects faults.</summary>
     public ITransport Wrap(ITransport transport) =>
         _transport = new FaultyTransport(transport, this, Jobs.ClockFor(Job.LabDelay));
 
-    /// <summary>Starts exchanging faults with the other nodes. Called once the node is open.</summary>
-    public void Begin(ServerContext context, LabNode node)
+    public RestRoute[] Routes() => new LabRoutes(this, new Origins(Context), Context.NewMemberClient()).Routes();
+
+    public Task<bool> LeaveAsync() => Node.LeaveAsync();
+
+    public void Begin(ServerContext context, INodeHost host)
     {
-        _node = node;
+        _node = new LabNode(this, host, context, _logger);
         _context = context;
         _gossip = new FaultGossip(this, context.NewMemberClient(), _logger, _time);
     }
 
     /// <summary>Serializes this node's state and all known faults, to send to another node.</summary>
-    public byte[] SerializeState() => ServerJson.ToBytes(new LabState(
+    public byte[] SerializeState() => LabJson.ToBytes(new LabState(
         Name, Environment.ProcessId, IsRunning, _time.GetUtcNow(),
         [.. Faults.All.Select(fault => FaultJson.ReportOf(fault) with { Ended = fault.HasEnded })]));
 

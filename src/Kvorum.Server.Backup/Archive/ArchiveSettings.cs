@@ -1,41 +1,5 @@
 namespace Kvorum.Server;
 
-/// <summary>
-/// The storage for an archive's files. Names use '/' as the separator. Methods block and are thread-safe.
-/// </summary>
-/// <remarks>Every failure is an <see cref="IOException"/> whose message names the cause and holds no secret.</remarks>
-internal interface IArchiveStore : IDisposable
-{
-    /// <summary>The names of the folders in a folder, in ordinal order; none if it does not exist.</summary>
-    IReadOnlyList<string> ListFolders(string folder, CancellationToken cancel);
-
-    /// <summary>The files in a folder, in ordinal order; none if it does not exist.</summary>
-    IReadOnlyList<(string Name, long Bytes)> ListFiles(string folder, CancellationToken cancel);
-
-    bool Exists(string name, CancellationToken cancel);
-
-    /// <exception cref="FileNotFoundException">There is no such file.</exception>
-    Stream Open(string name, CancellationToken cancel);
-
-    /// <summary>Stores a file atomically and durably.</summary>
-    /// <param name="content">A seekable stream, which is left open.</param>
-    void Put(string name, Stream content, CancellationToken cancel);
-
-    /// <summary>Deletes a file. A missing file is not an error.</summary>
-    /// <exception cref="DeleteRefusedException">The permission is missing.</exception>
-    void Delete(string name, CancellationToken cancel);
-
-    /// <summary>Removes the leftovers of interrupted writes that are older than the given time.</summary>
-    /// <exception cref="DeleteRefusedException">The permission is missing.</exception>
-    void RemoveUnfinished(string folder, DateTimeOffset before, CancellationToken cancel);
-}
-
-/// <summary>
-/// Thrown if permission to delete an archive file is denied. Operators may deliberately withhold that permission, so
-/// that the cluster cannot destroy its own archive.
-/// </summary>
-internal sealed class DeleteRefusedException(string message) : IOException(message);
-
 /// <summary>The validated settings of the archive.</summary>
 /// <param name="Location">A full path, or an s3:// URL.</param>
 internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpan Retention, TimeSpan FullInterval)
@@ -62,20 +26,20 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
     /// <exception cref="ArgumentException">A setting is wrong.</exception>
     public static ArchiveSettings? Of(ServerOptions options)
     {
-        if (options.Archive is null)
+        var given = ArchivingOptions.Of(options);
+        if (given.Location is null)
         {
             OptionCheck.Require(
-                options is { ArchiveKeyPath: null, ArchiveRetention: null, ArchiveFullInterval: null }
-                    and { ArchiveInterval: null },
+                given is { KeyPath: null, Retention: null, FullInterval: null, Interval: null },
                 "archive", "a directory or a bucket, because another archive setting is given", "none");
             return null;
         }
 
-        var location = Resolve(options.Archive);
+        var location = Resolve(given.Location);
         if (IsBucket(location))
         {
             OptionCheck.Require(
-                options.OpenBucket is not null, "archive", "a directory (only 'kvorum serve' supports S3)", location);
+                given.OpenBucket is not null, "archive", "a directory (only 'kvorum serve' supports S3)", location);
             BucketUrl.Parse(location).RefuseMistakes();
         }
         else
@@ -86,14 +50,14 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
                 "a directory outside of --data-dir, which a recovery replaces", location);
         }
 
-        var interval = options.ArchiveInterval ?? DefaultInterval;
+        var interval = given.Interval ?? DefaultInterval;
         OptionCheck.Require(
             interval.TotalMilliseconds >= 100 && interval <= IntervalMax, "archive-interval",
             "100 ms to 5 s, because followers expect a new file every 5 s", $"{interval.TotalSeconds} s");
         return new ArchiveSettings(
-            location, options.ArchiveKeyPath is { } path ? ArchiveKey.Read(path) : null,
-            InRange("archive-retention", options.ArchiveRetention ?? TimeSpan.FromDays(7)),
-            InRange("archive-full-interval", options.ArchiveFullInterval ?? TimeSpan.FromDays(1)))
+            location, given.KeyPath is { } path ? ArchiveKey.Read(path) : null,
+            InRange("archive-retention", given.Retention ?? TimeSpan.FromDays(7)),
+            InRange("archive-full-interval", given.FullInterval ?? TimeSpan.FromDays(1)))
         { Interval = interval };
     }
 

@@ -5,7 +5,7 @@ namespace Kvorum.Server.Mirror;
 /// <summary>
 /// Serves <c>POST /v1/mirror/compare</c>, which requests a comparison of the Redis mirror with this node's store.
 /// </summary>
-internal sealed class MirrorRoutes(MirrorStatusPublisher? mirror)
+internal sealed class MirrorRoutes(MirrorStatusPublisher mirror)
 {
     public RestRoute[] Routes() => [new(Verbs.Post, "/v1/mirror/compare", Access.Root, PostAsync)];
 
@@ -16,12 +16,6 @@ internal sealed class MirrorRoutes(MirrorStatusPublisher? mirror)
     private async Task PostAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        if (mirror is null)
-        {
-            throw new ProblemException(
-                Problem.MirrorNotFound, "This node was started without --mirror.");
-        }
-
         var response = new ScheduledComparison(mirror.AskForComparison());
         await JsonResponse.WriteAsync(http, response, StatusCodes.Status202Accepted).ConfigureAwait(false);
     }

@@ -18,42 +18,24 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private readonly LabAccessCheck _access = new(lab.Options, origins);
     private readonly LabRequests _requests = new(lab, members);
 
-    /// <param name="routes">
-    /// Null if the lab is disabled, in which case every route responds with an explanation.
-    /// </param>
-    public static RestRoute[] Routes(LabRoutes? routes)
-    {
-        return
-        [
-            Row(Verbs.Read, "/lab/status", Access.User, on => on.GetStatusAsync),
-            Row(Verbs.Post, "/lab/faults", Access.Root, on => on.PostFaultAsync),
-            Row(Verbs.Delete, "/lab/faults/{id}", Access.Root, on => on.DeleteFaultAsync) with
-            {
-                Matches = rest => !rest.IsEmpty,
-            },
-            Row(Verbs.Post, "/lab/partition", Access.Root, on => on.PostPartitionAsync),
-            Row(Verbs.Post, "/lab/heal", Access.Root, on => on.PostHealAsync),
-            Row(Verbs.Post, "/lab/requests", Access.Root, on => on.PostRequestAsync),
-            Row(Verbs.Post, "/lab/nodes", Access.Root, on => on.PostAddAsync),
-            Row(Verbs.Post, "/lab/nodes/{name}/{action}", Access.Root, on => on.PostNodeAsync) with
-            {
-                Matches = rest => rest.Count('/') == 1,
-            },
-            Row(Verbs.Post, FaultGossip.Route, Access.Member, on => on.PostNewsAsync),
-            Row(Verbs.Get | Verbs.Post, "/stop", Access.Root, on => on.StopAsync),
-            Row(Verbs.Get | Verbs.Post, "/start", Access.Root, on => on.StartAsync),
-        ];
-
-        RestRoute Row(Verbs verbs, string template, Access access, Func<LabRoutes, RestHandler> handler) =>
-            routes is null
-                ? new(verbs, template, access, RefuseDisabledAsync) { OtherMethods = RefuseDisabledAsync }
-                : new(verbs, template, access, handler(routes));
-    }
-
-    private static Task RefuseDisabledAsync(HttpContext http, RequestTarget target) => throw new ProblemException(
-        Problem.RouteNotFound,
-        "The lab is disabled: fault injection requires a node started with --lab. 'kvorum up --lab' "
-        + "starts such a cluster.");
+    /// <summary>A node without the lab refuses the same routes, which <c>AbsentRoutes</c> lists.</summary>
+    public RestRoute[] Routes() =>
+    [
+        new(Verbs.Read, "/lab/status", Access.User, GetStatusAsync),
+        new(Verbs.Post, "/lab/faults", Access.Root, PostFaultAsync),
+        new(Verbs.Delete, "/lab/faults/{id}", Access.Root, DeleteFaultAsync) { Matches = rest => !rest.IsEmpty },
+        new(Verbs.Post, "/lab/partition", Access.Root, PostPartitionAsync),
+        new(Verbs.Post, "/lab/heal", Access.Root, PostHealAsync),
+        new(Verbs.Post, "/lab/requests", Access.Root, PostRequestAsync),
+        new(Verbs.Post, "/lab/nodes", Access.Root, PostAddAsync),
+        new(Verbs.Post, "/lab/nodes/{name}/{action}", Access.Root, PostNodeAsync)
+        {
+            Matches = rest => rest.Count('/') == 1,
+        },
+        new(Verbs.Post, FaultGossip.Route, Access.Member, PostNewsAsync),
+        new(Verbs.Get | Verbs.Post, "/stop", Access.Root, StopAsync),
+        new(Verbs.Get | Verbs.Post, "/start", Access.Root, StartAsync),
+    ];
 
     private async Task GetStatusAsync(HttpContext http, RequestTarget target)
     {
@@ -62,7 +44,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         var nodes = others.Append(lab.Self()).OrderBy(node => node.Name, StringComparer.Ordinal)
             .Select(node => ReportOf(node, http.Request));
         var view = new LabView([.. nodes], [.. lab.Faults.Active.Select(FaultJson.ReportOf)], lab.Owner.IsAvailable);
-        await JsonResponse.SendAsync(http, view).ConfigureAwait(false);
+        await JsonResponse.SendAsync(http, LabJson.ToObject(view)).ConfigureAwait(false);
     }
 
     private async Task PostFaultAsync(HttpContext http, RequestTarget target)
@@ -132,7 +114,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
                 Problem.FaultRefused,
                 $"Nodes: expected fewer than {LabLimits.NodesMax}, found {taken.Count}. Remove one first.");
         lab.Owner.Ask("add", name, spec.Fault.Owner);
-        await JsonResponse.SendAsync(http, new LabAddition(name), StatusCodes.Status202Accepted)
+        await JsonResponse.SendAsync(http, LabJson.ToObject(new LabAddition(name)), StatusCodes.Status202Accepted)
             .ConfigureAwait(false);
     }
 
@@ -349,7 +331,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private static Task RespondAsync(HttpContext http, object result, NodeView[] others, int status)
     {
         var delivery = new LabDelivery([.. others.Where(node => !node.IsUp).Select(node => node.Name)]);
-        return JsonResponse.SendAsync(http, ServerJson.ToObject(result, delivery), status);
+        return JsonResponse.SendAsync(http, LabJson.ToObject(result, delivery), status);
     }
 
     private LabMember ReportOf(NodeView node, HttpRequest request) => new(
