@@ -166,7 +166,8 @@ internal sealed class RestoreRun
         }
 
         var moment = at is null ? new PointInTime() : PointInTime.Parse("--at", at, TimeProvider.System);
-        using var archive = ArchiveSource.Open(source, settings.Server.ArchiveKeyPath, parsed.GetValue(_timeline));
+        using var archive = ArchiveSource.Open(
+            source, ArchivingOptions.Of(settings.Server).KeyPath, parsed.GetValue(_timeline));
         var export = ArchiveSource.Attempt(
             () => ArchiveExport.Create(archive, moment, settings.ToServerOptions(), stop));
         var again = moment.Revision is null ? PointInTime.Text(export.Time) : $"{export.Revision}";

@@ -61,9 +61,11 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>Warnings about problems that did not prevent the restore, such as unusable files.</summary>
     public List<string> Warnings { get; } = [];
 
-    public ProgressLine Show(string what) => ProgressLine.Bar(
-        what, () => Volatile.Read(ref _done),
-        () => Volatile.Read(ref _revision) is > 0 and var revision ? $"revision {revision}" : "loading a full backup");
+    /// <summary>The part of the replay that is done, from 0 to 1. Thread-safe.</summary>
+    public double Done => Volatile.Read(ref _done);
+
+    /// <summary>The revision that the replay has reached; 0 while it loads a full backup. Thread-safe.</summary>
+    public long ReachedRevision => Volatile.Read(ref _revision);
 
     /// <summary>Finds the period that holds a point in time, and replays it up to that point.</summary>
     /// <exception cref="ArchiveException">

@@ -24,12 +24,9 @@ internal sealed partial record PointInTime(long? Revision = null, long? Time = n
 
     public bool IsLatest => Revision is null && Time is null;
 
-    /// <exception cref="UsageException">The text is not a revision or a time, or is ambiguous.</exception>
-    public static PointInTime Parse(string option, string text, TimeProvider clock) =>
-        Parse(option, text, clock, Environment.GetEnvironmentVariable("TZ"));
-
     /// <param name="zoneVariable">The value of the TZ environment variable.</param>
-    public static PointInTime Parse(string option, string text, TimeProvider clock, string? zoneVariable)
+    /// <exception cref="FormatException">The text is not a revision or a time, or is ambiguous.</exception>
+    public static PointInTime OfOption(string option, string text, TimeProvider clock, string? zoneVariable)
     {
         try
         {
@@ -38,7 +35,7 @@ internal sealed partial record PointInTime(long? Revision = null, long? Time = n
         }
         catch (Exception e) when (e is FormatException or OverflowException or ArgumentException)
         {
-            throw new UsageException(
+            throw new FormatException(
                 $"{option}: expected {(e is FormatException ? e.Message : Forms)}, found {UserInputText.Quote(text)}.");
         }
     }

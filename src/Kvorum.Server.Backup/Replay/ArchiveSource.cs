@@ -1,4 +1,3 @@
-using Kvorum.Commands.Buckets;
 using Kvorum.Server;
 using Kvorum.Server.Archive;
 
@@ -19,27 +18,6 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     /// <summary>The selected timeline's name or a unique part of it; null for all timelines.</summary>
     public string? TimelineName { get; init; }
 
-    /// <exception cref="UsageException">The location or the key file is malformed.</exception>
-    public static ArchiveSource Open(string text, string? keyPath, string? timeline)
-    {
-        try
-        {
-            var location = ArchiveSettings.Resolve(text);
-            var key = keyPath is null ? null : ArchiveKey.Read(keyPath);
-            IArchiveStore store = ArchiveSettings.IsBucket(location)
-                ? new S3Store(BucketUrl.Parse(location))
-                : new DirectoryStore(location);
-            return new ArchiveSource(location, store, key)
-            {
-                TimelineName = timeline is null ? null : UserInputText.Clean(timeline).TrimEnd('/'),
-            };
-        }
-        catch (ArgumentException e)
-        {
-            throw new UsageException(e.Message);
-        }
-    }
-
     /// <summary>Whether a location is an archive, as opposed to a snapshot file or an etcd data directory.</summary>
     public static bool IsArchive(string text)
     {
@@ -51,29 +29,6 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         catch (Exception e) when (e is IOException or ArgumentException)
         {
             return ArchiveSettings.IsBucket(text);
-        }
-    }
-
-    /// <summary>Runs a command's work on an archive, and turns its failures into messages and exit codes.</summary>
-    public static T Attempt<T>(Func<T> work)
-    {
-        try
-        {
-            return work();
-        }
-        catch (OperationCanceledException)
-        {
-            throw new CommandFailedException(ExitCode.Failed, "Interrupted: nothing was changed.");
-        }
-        catch (OutOfMemoryException)
-        {
-            throw new CommandFailedException(
-                ExitCode.Failed, "The store does not fit into memory; try again with --engine rocksdb.");
-        }
-        catch (Exception e) when (e is ArchiveException or IOException or UnauthorizedAccessException
-            or Protocol.Grpc.GrpcException)
-        {
-            throw new CommandFailedException(ExitCode.Failed, e.Message);
         }
     }
 
