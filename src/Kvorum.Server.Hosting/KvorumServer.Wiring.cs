@@ -28,12 +28,12 @@ internal sealed partial class KvorumServer
     /// <summary>Starts a node that uses the given time provider, such as the embedding application's.</summary>
     internal static Task<KvorumServer> StartAsync(
         ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel) =>
-        StartAsync(options, new JobRunner(loggers.CreateLogger<KvorumServer>(), time), loggers, time, cancel);
+        StartAsync(options, new JobRunner(loggers.CreateLogger(LogCategory.Server), time), loggers, time, cancel);
 
     internal static async Task<KvorumServer> StartAsync(
         ServerOptions options, JobRunner jobs, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
-        var logger = loggers.CreateLogger<KvorumServer>();
+        var logger = loggers.CreateLogger(LogCategory.Server);
         options = await Task.Run(() => NodeStart.Prepare(OptionCheck.Resolve(options), logger, cancel), cancel)
             .ConfigureAwait(false);
         options = SegmentSize.Fit(options);
@@ -81,7 +81,7 @@ internal sealed partial class KvorumServer
         ServerOptions options, MemberMetadata metadata, bool mayLackData, StartLock held, AuditLog? audit,
         ServerTls tls, JobRunner jobs, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
-        var logger = loggers.CreateLogger<KvorumServer>();
+        var logger = loggers.CreateLogger(LogCategory.Server);
         var recording = new Recording(options.Name, time);
         var lab = options.Feature<ILabFactory>()?.Create(options, recording, jobs, logger, time);
         var exchange = new IdentityExchange(options, metadata);
@@ -147,7 +147,7 @@ internal sealed partial class KvorumServer
         AuditLog? audit, JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
     {
         var gate = new RequestGate(
-            host.Node, host.Node.Metrics, options, recording, audit, loggers.CreateLogger<RouteTable>(), time);
+            host.Node, host.Node.Metrics, options, recording, audit, loggers.CreateLogger(LogCategory.Requests), time);
         var members = new MemberDirectory(gate, options, metadata.Members, node => host.Transport.ClientUrlsOf(node));
         return new ServerContext(options, gate, members, recording, NewMemberClient, jobs, time)
         {
@@ -196,7 +196,7 @@ internal sealed partial class KvorumServer
                 Identity = exchange,
                 Jobs = jobs,
             },
-            loggers.CreateLogger<PeerTransport>(),
+            loggers.CreateLogger(LogCategory.PeerTransport),
             time);
         var settings = NodeSettings.Of(options, metadata) with
         {

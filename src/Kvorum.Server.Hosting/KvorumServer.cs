@@ -28,7 +28,7 @@ internal sealed partial class KvorumServer : IAsyncDisposable
         _clients = clients;
         _watch = watch;
         _tls = tls;
-        _logger = loggers.CreateLogger<KvorumServer>();
+        _logger = loggers.CreateLogger(LogCategory.Server);
         Sources = sources;
         SelfCheck = selfCheck;
         var pages = new OpenPages(context, () => StatusRoutes.OwnReport(context, sources, selfCheck.Report()));

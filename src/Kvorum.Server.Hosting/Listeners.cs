@@ -39,10 +39,10 @@ internal static class Listeners
         builder.Services.AddSingleton<SocketTransportFactory>();
         builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
             new GatedTransport(services.GetRequiredService<SocketTransportFactory>()) { Admits = budget.AdmitsClient });
-        var refusals = new RefusalLog(loggers.CreateLogger<RefusalLog>(), TimeProvider.System);
+        var refusals = new RefusalLog(loggers.CreateLogger(LogCategory.Refusals), TimeProvider.System);
         var bindings = AddBindings(builder);
         var tls = new TlsListener(
-            TlsPort.Clients, credentials, loggers.CreateLogger<TlsListener>(), TimeProvider.System);
+            TlsPort.Clients, credentials, loggers.CreateLogger(LogCategory.Tls), TimeProvider.System);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             ConfigureForClients(kestrel, budget);
@@ -83,7 +83,7 @@ internal static class Listeners
         var builder = EmptyBuilder(loggers);
         builder.Services.RemoveAll<IConnectionListenerFactory>();
         builder.Services.AddSingleton(transport);
-        var refusals = new RefusalLog(loggers.CreateLogger<RefusalLog>(), TimeProvider.System);
+        var refusals = new RefusalLog(loggers.CreateLogger(LogCategory.Refusals), TimeProvider.System);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             ConfigureForClients(kestrel, budget);
@@ -103,7 +103,7 @@ internal static class Listeners
         var builder = EmptyBuilder(loggers);
         var bindings = AddBindings(builder);
         var tls = new TlsListener(
-            TlsPort.Peers, transport.Options.Tls, loggers.CreateLogger<TlsListener>(), TimeProvider.System);
+            TlsPort.Peers, transport.Options.Tls, loggers.CreateLogger(LogCategory.Tls), TimeProvider.System);
         builder.Services.RemoveAll<IConnectionListenerFactory>();
         var sockets = new GatedTransport(new PeerListener.Factory());
         builder.Services.AddSingleton(sockets).AddSingleton<IConnectionListenerFactory>(sockets);
@@ -118,7 +118,7 @@ internal static class Listeners
                 }
 
                 listen.Use(http =>
-                    new PeerEndpoint(transport, http, loggers.CreateLogger<PeerEndpoint>()).OnConnectedAsync);
+                    new PeerEndpoint(transport, http, loggers.CreateLogger(LogCategory.PeerEndpoint)).OnConnectedAsync);
             });
         });
         return builder.Build();

@@ -25,7 +25,7 @@ internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
 
     private const string RequestLines = "Microsoft.AspNetCore.Hosting.Diagnostics";
 
-    private readonly RefusalLog _refusals = new(inner.CreateLogger<RefusalLog>(), TimeProvider.System);
+    private readonly RefusalLog _refusals = new(inner.CreateLogger(LogCategory.Refusals), TimeProvider.System);
 
     public ILogger CreateLogger(string categoryName)
     {

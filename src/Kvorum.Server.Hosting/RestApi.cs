@@ -15,7 +15,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
     private const string AllMethods = "GET, HEAD, PUT, POST, DELETE, OPTIONS";
 
     private readonly RestRouter _router = new(routes);
-    private readonly ILogger _logger = loggers.CreateLogger("Kvorum.Server.Rest");
+    private readonly ILogger _logger = loggers.CreateLogger(LogCategory.Rest);
 
     public async Task HandleAsync(HttpContext http)
     {
@@ -62,7 +62,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
         catch (Exception e)
         {
             var route = _router.Match(http.Request.Path.Value)?.Name ?? "(none)";
-            Log.RequestFailed(_logger, e, http.Request.Method, route);
+            _logger.RequestFailed(e, http.Request.Method, route);
             await ProblemWriter.WriteAsync(http, Problem.Internal, "Unexpected failure; see the node's log.")
                 .ConfigureAwait(false);
         }

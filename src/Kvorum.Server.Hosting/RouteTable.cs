@@ -33,7 +33,7 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
         var app = new ApplicationBuilder(services);
         app.Use(next => request => CountAsync(request, next, context.Gate.Requests));
         new Origins(context).Use(app);
-        app.UseEtcd(context, health, loggers.CreateLogger<RouteTable>());
+        app.UseEtcd(context, health, loggers.CreateLogger(LogCategory.Requests));
         var fixedRoutes = MonitoringRoutes().Append(EtcdVersion.Route).ToFrozenDictionary(
             route => route.Path, route => route.Handler, StringComparer.OrdinalIgnoreCase);
         var rest = new RestApi(context.Gate, RestRoutes(), loggers);

@@ -51,7 +51,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         _environment = services.GetRequiredService<IHostEnvironment>();
         _services = services;
         _loggers = new EmbeddedLoggers(services.GetRequiredService<ILoggerFactory>());
-        _logger = _loggers.CreateLogger<EmbeddedNode>();
+        _logger = _loggers.CreateLogger(LogCategory.Embedded);
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         Kvorum = new GatedKvorum(
             () => _server?.Context.Gate ?? throw new NodeNotStartedException(key.Length > 0 ? key : "of this program"))

@@ -6,5 +6,5 @@ namespace Kvorum.Server;
 internal static partial class Log
 {
     [LoggerMessage(2500, LogLevel.Error, "A request failed unexpectedly: {Method} on route {Route}")]
-    public static partial void RequestFailed(ILogger logger, Exception exception, string method, string route);
+    public static partial void RequestFailed(this ILogger logger, Exception exception, string method, string route);
 }

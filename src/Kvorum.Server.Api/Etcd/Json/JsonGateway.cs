@@ -146,7 +146,7 @@ internal sealed class JsonGateway
             (code, var detail) = EtcdErrors.StatusOf(failure, method, call);
             if (code is GrpcStatusCode.Internal && failure is not GrpcException)
             {
-                Log.CallFailed(_logger, failure, method.Path);
+                _logger.CallFailed(failure, method.Path);
             }
 
             call?.CountIfRefused(code, failure);
@@ -197,7 +197,7 @@ internal sealed class JsonGateway
             (code, detail) = EtcdErrors.StatusOf(failure, method, call);
             if (code is GrpcStatusCode.Internal && failure is not GrpcException)
             {
-                Log.CallFailed(_logger, failure, method.Path);
+                _logger.CallFailed(failure, method.Path);
             }
 
             call?.CountIfRefused(code, failure);
