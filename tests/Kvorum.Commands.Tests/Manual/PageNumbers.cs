@@ -13,7 +13,11 @@ internal static partial class PageNumbers
     private const BindingFlags AnyMember =
         BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Static | BindingFlags.Instance;
 
-    private static readonly string[] Projects = ["Raft", "Kv", "Node", "Server", "Commands"];
+    private static readonly string[] Projects =
+    [
+        "Raft", "Kv", "Node", "Server", "Server.Api", "Server.Backup", "Server.Buckets", "Server.Hosting", "Server.Lab",
+        "Server.Mirror", "Commands",
+    ];
 
     private static readonly ILookup<string, Type> Types =
         Projects.SelectMany(project => Assembly.Load($"Kvorum.{project}").GetTypes()).ToLookup(type => type.Name);

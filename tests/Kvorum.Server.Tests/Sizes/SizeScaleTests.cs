@@ -24,7 +24,11 @@ public sealed class SizeScaleTests
     {
         const BindingFlags All = BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic;
         var constants =
-            from project in (string[])["Server", "Node", "Kv", "Storage", "Raft", "Protocol"]
+            from project in (string[])
+            [
+                "Server", "Server.Api", "Server.Backup", "Server.Hosting", "Server.Lab", "Server.Mirror", "Node", "Kv",
+                "Storage", "Raft", "Protocol",
+            ]
             from type in Assembly.Load($"Kvorum.{project}").GetTypes()
             from field in type.GetFields(All)
             where field.IsLiteral && field.Name.Contains("Bytes", StringComparison.Ordinal)
