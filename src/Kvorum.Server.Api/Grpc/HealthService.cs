@@ -1,6 +1,6 @@
 using Kvorum.Protocol.Grpc;
 using Kvorum.Protocol.Health;
-using Status = Kvorum.Protocol.Health.HealthCheckResponse.Types.ServingStatus;
+using ServingStatus = Kvorum.Protocol.Health.HealthCheckResponse.Types.ServingStatus;
 
 namespace Kvorum.Server.Grpc;
 
@@ -37,7 +37,7 @@ internal sealed class HealthService(ServerContext context, IReadOnlySet<string> 
     {
         var request = await requests.ReadOnlyAsync().ConfigureAwait(false);
         call.Memory.KeepBody();
-        Status? sent = null;
+        ServingStatus? sent = null;
         while (!call.Cancel.IsCancellationRequested)
         {
             await SendIfChangedAsync(call.Cancel).ConfigureAwait(false);
@@ -52,7 +52,7 @@ internal sealed class HealthService(ServerContext context, IReadOnlySet<string> 
 
         async Task SendIfChangedAsync(CancellationToken cancel)
         {
-            var status = IsKnown(request.Service) ? Current() : Status.ServiceUnknown;
+            var status = IsKnown(request.Service) ? Current() : ServingStatus.ServiceUnknown;
             if (status != sent)
             {
                 sent = status;
@@ -64,6 +64,6 @@ internal sealed class HealthService(ServerContext context, IReadOnlySet<string> 
 
     private bool IsKnown(string service) => service.Length == 0 || services.Contains(service);
 
-    private Status Current() =>
-        _readiness.Live().Holds && !context.Lifetime.IsDraining ? Status.Serving : Status.NotServing;
+    private ServingStatus Current() =>
+        _readiness.Live().Holds && !context.Lifetime.IsDraining ? ServingStatus.Serving : ServingStatus.NotServing;
 }

@@ -3,7 +3,7 @@ using Kvorum.Protocol.Health;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Lab;
-using Status = Kvorum.Protocol.Health.HealthCheckResponse.Types.ServingStatus;
+using ServingStatus = Kvorum.Protocol.Health.HealthCheckResponse.Types.ServingStatus;
 
 namespace Kvorum.Server.Tests.Health;
 
@@ -15,12 +15,12 @@ public sealed class HealthWatchTests
         await using var cluster = new TestCluster(nodes: 1);
         await cluster.StartAllAsync();
         using var client = new EtcdClient(cluster.Url(1, "/"));
-        using var known = await WatchAsync(client, "", Status.Serving);
-        using var unknown = await WatchAsync(client, "none", Status.ServiceUnknown);
+        using var known = await WatchAsync(client, "", ServingStatus.Serving);
+        using var unknown = await WatchAsync(client, "none", ServingStatus.ServiceUnknown);
 
         cluster.Servers[0].Context.Lifetime.BeginDraining();
 
-        Assert.Equal(Status.NotServing, (await known.NextAsync()).Status);
+        Assert.Equal(ServingStatus.NotServing, (await known.NextAsync()).Status);
         Assert.Equal(GrpcStatusCode.Unavailable, (await EtcdClient.FailureOfAsync(known.ReadAsync())).Code);
         Assert.Equal(GrpcStatusCode.Unavailable, (await EtcdClient.FailureOfAsync(unknown.ReadAsync())).Code);
     }
@@ -31,15 +31,15 @@ public sealed class HealthWatchTests
         await using var cluster = await LabCluster.StartAsync(nodes: 1);
         using var client = new EtcdClient(cluster.Servers[0].ClientUrls[0]);
         (await cluster.SendAsync(1, "POST", "/stop")).EnsureSuccessStatusCode();
-        using var watch = await WatchAsync(client, "", Status.NotServing);
+        using var watch = await WatchAsync(client, "", ServingStatus.NotServing);
 
         (await cluster.SendAsync(1, "POST", "/start")).EnsureSuccessStatusCode();
 
-        Assert.Equal(Status.Serving, (await watch.NextAsync()).Status);
+        Assert.Equal(ServingStatus.Serving, (await watch.NextAsync()).Status);
     }
 
     private static async Task<GrpcStream<HealthCheckResponse>> WatchAsync(
-        EtcdClient client, string service, Status first)
+        EtcdClient client, string service, ServingStatus first)
     {
         var watch = await client.Grpc.OpenAsync("/grpc.health.v1.Health/Watch", HealthCheckResponse.Parser);
         await watch.WriteAsync(new HealthCheckRequest { Service = service });
