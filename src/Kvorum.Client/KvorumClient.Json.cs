@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
@@ -12,6 +13,7 @@ public sealed partial class KvorumClient
     /// <exception cref="KvorumUnreadableValueException">The stored value cannot be deserialized.</exception>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
+    [OverloadResolutionPriority(1)] // A target-typed new() means the options.
     public Task<StoredValue<T>?> GetJsonAsync<T>(
         Bytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
         where T : notnull => GetJsonAsync(key, JsonReflection.TypeOf<T>(), options, cancellationToken);
@@ -33,6 +35,7 @@ public sealed partial class KvorumClient
     /// <exception cref="ArgumentException">The value would not survive a round trip; nothing was written.</exception>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
+    [OverloadResolutionPriority(1)] // A target-typed new() means the options.
     public Task<long> PutJsonAsync<T>(
         Bytes key, T value, PutOptions? options = null, CancellationToken cancellationToken = default)
         where T : notnull => PutJsonAsync(key, value, JsonReflection.TypeOf<T>(), options, cancellationToken);

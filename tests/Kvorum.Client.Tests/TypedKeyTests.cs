@@ -27,6 +27,20 @@ public sealed class TypedKeyTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task Options_need_no_type_name()
+    {
+        var tea = new Offer("tea", 2.50m);
+        var first = await _client.PutJsonAsync(_name, tea, new() { Ttl = TimeSpan.FromHours(1) });
+
+        var found = await _client.GetJsonAsync<Offer>(_name, new() { AtRevision = first });
+
+        Assert.NotNull(found);
+        Assert.Equal(tea, found.Value);
+        Assert.NotEqual(0, found.LeaseId);
+        await _client.RevokeLeaseAsync(found.LeaseId);
+    }
+
+    [Fact]
     public async Task A_lossy_value_is_refused_and_an_unreadable_one_names_its_key()
     {
         var revision = await _client.PutAsync(_name, "no json");
