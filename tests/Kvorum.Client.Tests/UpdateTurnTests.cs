@@ -82,7 +82,7 @@ public sealed class UpdateTurnTests(ClusterFixture nodes)
     }
 
     [Fact]
-    public async Task A_long_wait_fails_only_behind_an_outage()
+    public async Task A_long_wait_fails_behind_an_outage_but_not_behind_a_write()
     {
         var turns = new UpdateTurns(_clock, Limit);
         var first = await turns.TakeAsync("a", default);
@@ -91,10 +91,27 @@ public sealed class UpdateTurnTests(ClusterFixture nodes)
         var recent = turns.TakeAsync("a", default);
 
         first.EndAfterWrite(TimeSpan.Zero);
-        (await waiting[0]).EndAfterOutage(new KvorumOutcomeUnknownException("no response"));
+        (await waiting[0]).EndAfterFailure(new KvorumOutcomeUnknownException("no response"));
 
         await Assert.AllAsync(waiting[1..], wait => Assert.ThrowsAsync<KvorumUnavailableException>(() => wait));
         (await recent).Dispose();
+        Assert.Equal(0, turns.Count);
+    }
+
+    [Fact]
+    public async Task A_long_wait_fails_behind_an_update_that_gave_up()
+    {
+        var turns = new UpdateTurns(_clock, Limit);
+        var first = await turns.TakeAsync("a", default);
+        var waiting = Enumerable.Range(0, 2).Select(_ => turns.TakeAsync("a", default)).ToArray();
+        _clock.Advance(Limit);
+        var recent = turns.TakeAsync("a", default);
+
+        first.EndAfterFailure(new KvorumContentionException("gave up"));
+
+        await Assert.AllAsync(
+            waiting, wait => Assert.ThrowsAsync<KvorumContentionException>(() => wait.WaitAsync(Wait.Usual)));
+        (await recent.WaitAsync(Wait.Usual)).Dispose();
         Assert.Equal(0, turns.Count);
     }
 

@@ -145,7 +145,8 @@ public sealed partial class DistributedDictionary<TValue>
     /// <returns>The value written.</returns>
     /// <exception cref="KeyNotFoundException">The key does not exist.</exception>
     /// <exception cref="KvorumContentionException">
-    /// 100 attempts conflicted with other writers; nothing was written.
+    /// 100 attempts conflicted with other writers, or the call waited for the client's timeout behind an update that
+    /// gave up in that way. Nothing was written.
     /// </exception>
     /// <exception cref="KvorumOutcomeUnknownException">
     /// The update may have been applied, or may still be, so a retry can apply it twice.
@@ -236,9 +237,10 @@ public sealed partial class DistributedDictionary<TValue>
             await MakeVisibleAsync(revision, hasEvent: true, cancellationToken).ConfigureAwait(false);
             return value;
         }
-        catch (KvorumClientException e) when (e is KvorumUnavailableException or KvorumOutcomeUnknownException)
+        catch (KvorumClientException e)
+            when (e is KvorumUnavailableException or KvorumOutcomeUnknownException or KvorumContentionException)
         {
-            turn.EndAfterOutage(e);
+            turn.EndAfterFailure(e);
             throw;
         }
     }

@@ -4,7 +4,7 @@ namespace Kvorum.Client;
 /// Serializes one dictionary's updates per key, in order of arrival, so that they do not conflict with each other in
 /// the cluster. Correctness rests on compare-and-swap, not on these turns. Thread-safe.
 /// </summary>
-/// <param name="timeout">How long an update waits behind others that fail in an outage.</param>
+/// <param name="timeout">How long an update waits behind others that fail in an outage or give up.</param>
 internal sealed class UpdateTurns(TimeProvider time, TimeSpan timeout)
 {
     /// <summary>The maximum number of pending updates of one key. Further ones are refused.</summary>
@@ -42,6 +42,9 @@ internal sealed class UpdateTurns(TimeProvider time, TimeSpan timeout)
     /// <exception cref="KvorumUnavailableException">
     /// Too many updates are pending, or the wait lasted for the timeout and the previous update failed in an outage.
     /// </exception>
+    /// <exception cref="KvorumContentionException">
+    /// The wait lasted for the timeout, and the previous update gave up after its conflicts.
+    /// </exception>
     public async Task<Turn> TakeAsync(string key, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
@@ -52,12 +55,16 @@ internal sealed class UpdateTurns(TimeProvider time, TimeSpan timeout)
             await queue.Gate.WaitAsync(cancellationToken).ConfigureAwait(false);
             turn = new Turn(this, key, queue);
 
-            // Otherwise the waiting updates would time out one after another.
-            if (queue.Outage is { } outage && _time.GetElapsedTime(began) >= timeout)
+            // Otherwise the waiting updates would time out or give up one after another.
+            if (queue.Failure is { } failure && _time.GetElapsedTime(began) >= timeout)
             {
-                throw new KvorumUnavailableException(
-                    $"Key '{key}': timed out behind another update, which failed. Nothing was written.", outage)
-                { Causes = outage.Causes };
+                var message = $"Key '{key}': timed out behind another update, which failed. Nothing was written.";
+                if (failure is KvorumContentionException)
+                {
+                    throw new KvorumContentionException($"{message} Retry later, or reduce contention on this key.");
+                }
+
+                throw new KvorumUnavailableException(message, failure) { Causes = failure.Causes };
             }
 
             await Task.Delay(queue.Pause, _time, cancellationToken).ConfigureAwait(false);
@@ -123,7 +130,7 @@ internal sealed class UpdateTurns(TimeProvider time, TimeSpan timeout)
         /// <param name="attempt">The duration of the successful read and write.</param>
         public void EndAfterWrite(TimeSpan attempt) => End(() =>
         {
-            queue.Outage = null;
+            queue.Failure = null;
             queue.WriteCount++;
             if (queue.WriteCount % WritesBetweenPauses == 0)
             {
@@ -133,7 +140,7 @@ internal sealed class UpdateTurns(TimeProvider time, TimeSpan timeout)
             }
         });
 
-        public void EndAfterOutage(KvorumClientException outage) => End(() => queue.Outage = outage);
+        public void EndAfterFailure(KvorumClientException failure) => End(() => queue.Failure = failure);
 
         public void Dispose() => End(record: null);
 
@@ -160,7 +167,7 @@ internal sealed class UpdateTurns(TimeProvider time, TimeSpan timeout)
         /// <summary>How long the next update waits before it starts.</summary>
         public TimeSpan Pause { get; set; }
 
-        /// <summary>The last failure of an unavailable cluster; null once a write has succeeded.</summary>
-        public KvorumClientException? Outage { get; set; }
+        /// <summary>The last failure from an outage or from contention; null once a write has succeeded.</summary>
+        public KvorumClientException? Failure { get; set; }
     }
 }
