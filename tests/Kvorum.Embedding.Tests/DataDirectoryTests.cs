@@ -17,7 +17,7 @@ public sealed class DataDirectoryTests
     {
         using var root = new TemporaryDirectory();
         await using (var first = await StartAsync(root.Path, dataPath: null))
-        await using (var second = await StartAsync(root.Path, dataPath: null))
+        await using (var second = await StartAsync(root.Path, dataPath: null, member: "node"))
         {
             await KvorumOf(first).PutTextAsync("k", "v", Until.Cancel);
             Assert.Null(await KvorumOf(second).GetTextAsync("k", Until.Cancel));
@@ -103,13 +103,19 @@ public sealed class DataDirectoryTests
 
     private static GatedKvorum KvorumOf(WebApplication app) => (GatedKvorum)app.Services.GetRequiredService<IKvorum>();
 
-    private static async Task<WebApplication> StartAsync(string root, string? dataPath, string? backups = null)
+    private static async Task<WebApplication> StartAsync(
+        string root, string? dataPath, string? backups = null, string? member = null)
     {
         var builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions { ContentRootPath = root });
         builder.Logging.ClearProviders();
         builder.AddKvorum(options =>
         {
             (options.DataPath, options.WalSegmentBytes) = (dataPath, 1 << 20);
+            if (member is not null)
+            {
+                options.Members[member] = new Uri("http://127.0.0.1:0");
+            }
+
             if (backups is not null)
             {
                 (options.BackupPath, options.BackupInterval) = (backups, TimeSpan.FromSeconds(1));

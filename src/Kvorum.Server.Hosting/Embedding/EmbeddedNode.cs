@@ -190,7 +190,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     private ServerOptions ChooseSettings()
     {
         var options = ToolHost.IsBuild ? new KvorumOptions() : _options.Get(_key);
-        if (ToolHost.IsBuild || (_isUnderTest && EmbeddedOptions.IsAloneByDefault(options)))
+        if (ToolHost.IsBuild || (_isUnderTest && EmbeddedOptions.IsAloneByDefault(options, _key)))
         {
             _temporary = Directory.CreateTempSubdirectory("kvorum-");
             AppDomain.CurrentDomain.ProcessExit += DisposeAtExit;

@@ -94,8 +94,10 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
     }
 
     /// <summary>Whether the options describe a single-node cluster in the default directory.</summary>
-    public static bool IsAloneByDefault(KvorumOptions options) => options is { DataPath: null, JoinUrls: [] }
-        && options.Members.Keys.All(member => member == options.Name);
+    /// <param name="key">The name given to AddKvorum; empty for none.</param>
+    public static bool IsAloneByDefault(KvorumOptions options, string key) =>
+        options is { DataPath: null, JoinUrls: [] }
+        && options.Members.Keys.All(member => member == (options.Name ?? (key.Length > 0 ? key : NameAlone)));
 
     /// <summary>
     /// Adds a scheme to a URL that was configured as HOST:PORT. Configuration binding turns such text into either a
