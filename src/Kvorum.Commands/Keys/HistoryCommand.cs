@@ -37,7 +37,7 @@ internal static class HistoryCommand
 
             await (format == OutputFormat.Table ? PrintTableAsync(rows, clock, cancel) : PrintLinesAsync(rows))
                 .ConfigureAwait(false);
-            await Console.Error.WriteLineAsync(history.End.Text).ConfigureAwait(false);
+            await Console.Error.WriteLineAsync(history.End.Text, CancellationToken.None).ConfigureAwait(false);
             return ExitCode.Done;
         });
     }

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Kvorum.Client;
-using Kvorum.Commands.Client;
 using Kvorum.Server;
 
 namespace Kvorum.Commands.Members;

@@ -36,7 +36,7 @@ internal static class EntryDescriptions
             var isText = Rune.DecodeFromUtf8(key, out var rune, out var bytes) is System.Buffers.OperationStatus.Done;
             if (isText && IsPrintable(rune))
             {
-                text.Append(rune.ToString());
+                text.Append(rune);
             }
             else
             {

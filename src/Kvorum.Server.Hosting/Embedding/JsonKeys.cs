@@ -97,7 +97,7 @@ public static class JsonKeys
 
     [RequiresUnreferencedCode(Trimming)]
     [RequiresDynamicCode(Trimming)]
-    private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)JsonSerializerOptions.Web.GetTypeInfo(typeof(T));
+    private static JsonTypeInfo<T> TypeOf<T>() => JsonSerializerOptions.Web.GetTypeInfo<T>();
 
     private static byte[] Serialize<T>(IKvorum kvorum, T value, JsonTypeInfo<T> type) =>
         ExactJson<T>.Of(type).Write(value, (kvorum as GatedKvorum)?.ChangedValues?.Value);

@@ -100,7 +100,8 @@ internal sealed class AddressPublisher(
     }
 
     /// <summary>Waits until this node has applied everything that is committed, even under the CORRUPT alarm.</summary>
-    private Task CatchUpAsync(CancellationToken stop) => node.AlarmsAsync(options.RequestTimeout, stop);
+    private async Task CatchUpAsync(CancellationToken stop) =>
+        await node.AlarmsAsync(options.RequestTimeout, stop).ConfigureAwait(false);
 
     private bool ObservePeerUrl(NodeStatus status)
     {

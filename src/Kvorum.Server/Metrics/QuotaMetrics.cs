@@ -89,7 +89,7 @@ internal static class QuotaMetrics
             if (Rune.DecodeFromUtf8(rest, out var rune, out var length) is OperationStatus.Done
                 && !Rune.IsControl(rune) && rune.Value != '%')
             {
-                label.Append(rune.ToString());
+                label.Append(rune);
             }
             else
             {
