@@ -122,7 +122,7 @@ internal sealed class Admission(
     {
         if (!CommandCost.ReturnsDeletedRange(command))
         {
-            var cost = estimate?.Memory ?? gate.CostOf(command);
+            var cost = gate.CostOf(command, estimate);
             if (gate.Decide(command, cost, preview: null).Action is GateAction.Admit)
             {
                 return SubmitAsync(command, cost, timeline, timeout, cancel);

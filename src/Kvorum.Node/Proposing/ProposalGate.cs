@@ -100,7 +100,7 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     /// </returns>
     public WriteCost? Estimate(Command command, WriteCost? known)
     {
-        var needsView = WorkEstimate.IsNeeded(command) || CountsTombstonesOf(command) || CommandCost.NeedsView(command);
+        var needsView = WorkEstimate.IsNeeded(command) || CommandCost.NeedsView(command);
         if (!needsView || IsDenied(command))
         {
             return null;
@@ -117,15 +117,21 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         var units = WorkEstimate.IsNeeded(command)
             ? WorkEstimate.Of(command, view, machine.Quotas, LogWindow.UnitsMeasured).Units
             : 0;
-        var countsTombstones = CountsTombstonesOf(command);
-        var isStateUsed = countsTombstones || CommandCost.NeedsView(command);
-        return new WriteCost(units, CommandCost.Of(command, isStateUsed ? view : null, countsTombstones));
+        return new WriteCost(units, CommandCost.Of(command, CommandCost.NeedsView(command) ? view : null));
     }
 
-    /// <summary>Returns the memory that a command needs now, for one without a current estimate.</summary>
-    public CommandCost CostOf(Command command)
+    /// <summary>
+    /// Returns the memory that a command needs now. Counting tombstones scans the whole range, so it happens only here,
+    /// after the log's window has paced the write.
+    /// </summary>
+    public CommandCost CostOf(Command command, WriteCost? estimate = null)
     {
         var countsTombstones = CountsTombstonesOf(command);
+        if (!countsTombstones && estimate is not null)
+        {
+            return estimate.Memory;
+        }
+
         if (!countsTombstones && !CommandCost.NeedsView(command))
         {
             return CommandCost.Of(command, view: null);

@@ -7,5 +7,5 @@ namespace Kvorum.Node;
 /// plain put, have none. A write that waits discards its estimate, because the store changes meanwhile.
 /// </summary>
 /// <param name="WorkUnits">The work of applying the write, in the units of <see cref="WorkEstimate"/>.</param>
-/// <param name="Memory">The growth of the store, the tombstones and the response.</param>
+/// <param name="Memory">The growth of the store and the response, without tombstones.</param>
 internal sealed record WriteCost(long WorkUnits, CommandCost Memory);
