@@ -1,3 +1,4 @@
+using System.Buffers.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 
@@ -102,8 +103,8 @@ internal static class JsonInput
             case JsonValueKind.Object:
                 CheckObject(element, where, "base64");
                 return element.TryGetProperty("base64", out var base64) && base64.ValueKind is JsonValueKind.String
-                    && base64.TryGetBytesFromBase64(out var bytes)
-                    ? bytes
+                    && Base64Text.ClearUnusedBits(TextOf(base64, where)) is var text && Base64.IsValid(text)
+                    ? Convert.FromBase64String(text)
                     : throw Wrong(element, where, Expected);
             default:
                 throw Wrong(element, where, Expected);

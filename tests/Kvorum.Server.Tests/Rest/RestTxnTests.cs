@@ -147,6 +147,7 @@ public sealed class RestTxnTests
     [InlineData("""{"then": [{"put": {"value": "a"}}]}""")]
     [InlineData("""{"then": [{"put": {"key": "a", "value": 1}}]}""")]
     [InlineData("""{"then": [{"put": {"key": "a", "value": {"base64": "?"}}}]}""")]
+    [InlineData("""{"then": [{"put": {"key": "a", "value": {"base64": "\ud800"}}}]}""")]
     [InlineData("""{"then": [{"put": {"key": "a", "value": {"base64": "AA==", "more": 1}}}]}""")]
     [InlineData("""{"then": [{"put": {"key": "a", "value": "\ud800"}}]}""")]
     [InlineData("""{"then": [{"append": {"key": "a", "item": ["x"]}}]}""")]

@@ -62,7 +62,7 @@ public sealed class TxnCommandTests(CommandFixture kvorum)
     {
         const string Json = """
             {"compare": [{"key": "json", "target": "version", "operator": "=", "value": 0}],
-             "then": [{"put": {"key": "json", "value": {"base64": "/w=="}}}, {"get": {"prefix": "json", "limit": 1}}],
+             "then": [{"put": {"key": "json", "value": {"base64": "/x=="}}}, {"get": {"prefix": "json", "limit": 1}}],
              "else": [{"delete": {"key": "json"}}]}
             """;
         var first = (await kvorum.JsonAsync(["txn"], Json)).GetProperty("results")[1].GetProperty("get");
