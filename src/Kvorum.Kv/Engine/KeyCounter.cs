@@ -96,7 +96,10 @@ internal sealed class KeyCounter(long revision)
         {
             if (samples.IsOf(range))
             {
-                return GrowthOf(range, samples.Revision, atRevision) is not null;
+                // As in GrowthOf, but without reading the log.
+                var earlier = Math.Min(samples.Revision, atRevision);
+                return samples.Revision == atRevision || Volatile.Read(ref _lastChange) <= earlier
+                    || _log?.After <= earlier;
             }
         }
 
