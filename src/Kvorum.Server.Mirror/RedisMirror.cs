@@ -29,8 +29,8 @@ internal sealed class RedisMirror(
     public static RedisMirror Of(
         ServerContext context, MirrorTarget target, TimeSpan compareInterval, ILoggerFactory loggers) => new(
         target, context.Gate.ForServer(), compareInterval, () => context.Lifetime.NodeStreamsEnd,
-        () =>
-            NeedsLogin(context.Gate), context.Options.DataPath, loggers.CreateLogger(LogCategory.Mirror), context.Time);
+        () => NeedsLogin(context.Gate), context.Options.DataPath,
+        loggers.CreateLogger(LogCategory.Mirror), context.Time);
 
     /// <summary>Runs until it is stopped, and leaves the data in Redis.</summary>
     public async Task RunAsync(CancellationToken stop)

@@ -3,6 +3,7 @@ using Kvorum.Client;
 using Kvorum.Commands.Shell;
 using Kvorum.Commands.Tests.Archive;
 using Kvorum.Commands.Transactions;
+using Kvorum.Server;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests;

@@ -91,7 +91,7 @@ public sealed class ContentTests(PackageFeed feed)
         Assert.Empty(Manifest("Kvorum.Client", "frameworkReference"));
         Assert.Empty(Manifest("Kvorum.Aspire.Client", "frameworkReference"));
         Assert.Equal(
-            ["Google.Protobuf", "Microsoft.Extensions.Logging.Abstractions", "System.Diagnostics.DiagnosticSource"],
+            ["Google.Protobuf"],
             Manifest("Kvorum.Client", "dependency").Select(dependency => (string?)dependency.Attribute("id")));
     }
 
@@ -152,6 +152,7 @@ public sealed class ContentTests(PackageFeed feed)
             var client = app.Services.GetRequiredService<KvorumClient>();
             await client.PutAsync("tea", "7");
             Console.Write((await client.GetAsync("tea"))?.Text);
+            Kvorum.Protocol.Tls.KeyPair.DeleteKeyFiles(); // The manual shows it, but no API list has it.
             """);
         foreach (var file in (string[])["kvorum-data/old/member.json", "data/member.json", "data/identity"])
         {

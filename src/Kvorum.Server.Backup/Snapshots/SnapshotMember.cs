@@ -19,8 +19,8 @@ internal static class SnapshotMember
                 var row = new MemberRow(
                     member.Node, [address.PeerUrl], !member.IsVoter, address.Name, address.ClientUrls);
                 rows.Add(
-                member.Node.ToString("x", CultureInfo.InvariantCulture),
-                JsonSerializer.SerializeToUtf8Bytes(row, SnapshotJson.Default.MemberRow));
+                    member.Node.ToString("x", CultureInfo.InvariantCulture),
+                    JsonSerializer.SerializeToUtf8Bytes(row, SnapshotJson.Default.MemberRow));
             }
         }
 

@@ -2,6 +2,7 @@ using Kvorum.Client;
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Tests.Archive;
 using Kvorum.Commands.Undo;
+using Kvorum.Server;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests.Undo;
