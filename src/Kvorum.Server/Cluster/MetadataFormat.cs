@@ -1,6 +1,6 @@
 namespace Kvorum.Server;
 
-/// <summary>Raises the format number in <c>member.json</c> to the cluster version that the directory requires.</summary>
+/// <summary>Raises the format in <c>member.json</c> to the cluster version that the directory requires.</summary>
 internal sealed class MetadataFormat(string dataPath)
 {
     private int _format = Kv.ClusterVersion.Initial;
