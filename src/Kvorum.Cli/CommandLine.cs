@@ -24,7 +24,7 @@ using Kvorum.Harness.Bench;
 using Kvorum.Harness.Report;
 using Kvorum.Harness.Sim;
 using Kvorum.Harness.Verify;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Cli;
 

@@ -3,7 +3,7 @@ using System.CommandLine.Help;
 using System.CommandLine.Parsing;
 using Kvorum.Commands;
 using Kvorum.Commands.Parsing;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Cli;
 

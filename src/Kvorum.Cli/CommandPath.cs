@@ -3,7 +3,7 @@ using Kvorum.Commands;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Parsing;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Cli;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Kvorum.Commands;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Cli;
 

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Completions;
 using System.CommandLine.Parsing;
 using Kvorum.Commands;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Cli;
 

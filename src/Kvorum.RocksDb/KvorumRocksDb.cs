@@ -1,4 +1,5 @@
 using Kvorum.Server;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.RocksDb;
 

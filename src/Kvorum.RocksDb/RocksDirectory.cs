@@ -1,4 +1,5 @@
 using Kvorum.Kv;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
 namespace Kvorum.RocksDb;
@@ -12,7 +13,7 @@ internal static class RocksDirectory
     /// </summary>
     /// <remarks>
     /// It first deletes the files of an interrupted transfer, so the node's data directory must be locked, as it is in
-    /// <see cref="Kvorum.Server.StorageEngine.Open"/>.
+    /// <see cref="StorageEngine.Open"/>.
     /// </remarks>
     public static IEngine Open(string path, RocksOptions options, EngineIdentity identity)
     {

@@ -9,9 +9,10 @@ using Amazon.S3;
 using Amazon.SecurityToken;
 using Amazon.SSO;
 using Amazon.SSOOIDC;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Commands.Buckets;
+namespace Kvorum.Server.Buckets;
 
 /// <summary>Finds a bucket's endpoint, region and credentials, as the AWS command line does.</summary>
 /// <param name="given">

@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 using Amazon.Runtime;
 using Amazon.Runtime.Credentials;
 
-namespace Kvorum.Commands.Buckets;
+namespace Kvorum.Server.Buckets;
 
 /// <summary>
 /// The SDK's default chain of credentials, with the system's shell for a profile's credential_process. The SDK starts

@@ -1,6 +1,6 @@
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
 
-namespace Kvorum.Commands.Buckets;
+namespace Kvorum.Server.Buckets;
 
 /// <summary>
 /// Hedges a request: sends it again when it stalls, and takes the first response. The earlier attempt keeps running, so

@@ -1,4 +1,4 @@
-namespace Kvorum.Commands.Buckets;
+namespace Kvorum.Server.Buckets;
 
 /// <summary>
 /// Reads an S3 object with one range request per part, so that each request can have a timeout and no connection is

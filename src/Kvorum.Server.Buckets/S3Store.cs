@@ -3,10 +3,9 @@ using System.Security.Cryptography;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
 
-namespace Kvorum.Commands.Buckets;
+namespace Kvorum.Server.Buckets;
 
 /// <summary>An archive in an S3 bucket. DESIGN.md lists what it assumes of the server.</summary>
 /// <param name="credentials">

@@ -1,4 +1,4 @@
-namespace Kvorum.Commands.Buckets;
+namespace Kvorum.Server.Buckets;
 
 /// <summary>The shell for a command line that the user has configured.</summary>
 internal static class SystemShell

@@ -1,6 +1,8 @@
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>
 /// The routes of the lab and the mirror on a node without them, where they explain what is missing. They are here

@@ -1,12 +1,14 @@
 using System.Net;
 using System.Threading.Channels;
 using Kvorum.Client;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>
 /// Serves clients in the same process from a Kestrel host that has no socket. Their requests get the routes and limits

@@ -1,10 +1,26 @@
 using Kvorum.Node;
-using Kvorum.Server.Archive;
-using Kvorum.Server.Dashboard;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Features;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting.Dashboard;
+using Kvorum.Server.Hosting.Startup;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Load;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Status;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 // This file assembles a server, standalone or embedded. The parts start in this order: options, TLS, the data
 // directory, the node, the request gate, the listeners, the background jobs.

@@ -1,10 +1,19 @@
 using Kvorum.Node;
-using Kvorum.Server.Dashboard;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting.Dashboard;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Status;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>A node with its peer listener and, if configured, its client listeners.</summary>
 internal sealed partial class KvorumServer : IAsyncDisposable

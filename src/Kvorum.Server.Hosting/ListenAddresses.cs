@@ -1,9 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using Kvorum.Protocol.Sockets;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>Resolves listen URLs to IP endpoints.</summary>
 internal static class ListenAddresses

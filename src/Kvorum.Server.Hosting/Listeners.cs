@@ -1,6 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
+using Kvorum.Server.Load;
 using Kvorum.Server.OnePort;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -11,7 +15,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>Builds the Kestrel hosts: for clients, for peers, and for clients in this process.</summary>
 /// <remarks>

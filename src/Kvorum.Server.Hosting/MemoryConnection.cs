@@ -1,7 +1,8 @@
 using System.IO.Pipelines;
+using Kvorum.Server.Security;
 using Microsoft.AspNetCore.Connections;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>The server's end of a connection made of two pipes.</summary>
 internal sealed class MemoryConnection : DefaultConnectionContext

@@ -1,10 +1,13 @@
 using System.Runtime.InteropServices;
 using Kvorum.Node;
+using Kvorum.Server.Features;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>
 /// Owns the node, its transport and its peer listener. They stay open while the server runs, unless the fault-injection

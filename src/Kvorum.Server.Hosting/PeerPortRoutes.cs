@@ -1,9 +1,12 @@
 using Kvorum.Node;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>What the peer port serves over HTTP: the few requests that members need from each other.</summary>
 internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, ILoggerFactory loggers)

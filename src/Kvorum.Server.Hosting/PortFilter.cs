@@ -1,8 +1,9 @@
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>A connection feature that restricts what one URL of the client listener serves.</summary>
 internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)

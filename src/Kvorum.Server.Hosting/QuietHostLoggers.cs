@@ -3,7 +3,7 @@ using Kvorum.Server.OnePort;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>
 /// Wraps a logger factory so that ASP.NET Core logs only warnings and errors, because writing its two log lines per

@@ -1,10 +1,14 @@
 using System.Diagnostics;
 using Kvorum.Node;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Tracing;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>
 /// The terminal handler of the HTTP API: routes a request by its raw target, runs it, and converts every failure to a

@@ -1,8 +1,16 @@
 using System.Collections.Frozen;
 using Kvorum.Node;
-using Kvorum.Server.Dashboard;
-using Kvorum.Server.Etcd;
-using Kvorum.Server.Rest;
+using Kvorum.Server.Api.Etcd;
+using Kvorum.Server.Api.Rest;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting.Dashboard;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Metrics;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -10,7 +18,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>All routes that a node serves to clients, whether on its own port or embedded in an application.</summary>
 /// <param name="health">Runs the node's self-check.</param>

@@ -1,6 +1,6 @@
 using System.Runtime.ExceptionServices;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>
 /// Runs all shutdown steps even if one fails, so that no port or file stays open, and keeps the first exception.

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>
 /// Estimates how much data a store will soon hold. Space that a compaction has freed is worth returning only if the

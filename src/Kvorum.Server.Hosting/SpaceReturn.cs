@@ -1,7 +1,12 @@
 using Kvorum.Node;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Status;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting;
 
 /// <summary>
 /// Returns memory and disk space to the system once most of the data has been dropped, and the store does not refill.

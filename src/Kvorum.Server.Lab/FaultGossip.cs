@@ -1,5 +1,8 @@
 using System.Net.Http.Headers;
 using System.Text.Json;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Http;
+using Kvorum.Server.Jobs;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Lab;

@@ -1,4 +1,6 @@
 using System.Text.Json;
+using Kvorum.Server.Http;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Lab;
 

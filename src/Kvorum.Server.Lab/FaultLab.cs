@@ -1,5 +1,10 @@
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Features;
+using Kvorum.Server.Http;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Server.Lab;
 

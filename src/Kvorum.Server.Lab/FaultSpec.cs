@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Kvorum.Server.Http;
 
 namespace Kvorum.Server.Lab;
 

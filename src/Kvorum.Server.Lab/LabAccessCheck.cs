@@ -1,4 +1,5 @@
 using System.Net;
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Lab;

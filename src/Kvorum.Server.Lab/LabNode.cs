@@ -1,5 +1,7 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Features;
+using Kvorum.Server.Requests;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Lab;

@@ -1,8 +1,10 @@
 using Kvorum.Node;
-using Kvorum.Server.Lab;
+using Kvorum.Server.Features;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Lab;
 
 /// <summary>
 /// Enables fault injection on this node and its links through the <c>/lab</c> routes. Use it only with disposable data.

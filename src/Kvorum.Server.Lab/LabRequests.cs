@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Lab;

@@ -1,5 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Lab;

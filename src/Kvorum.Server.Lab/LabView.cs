@@ -3,7 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Lab;
 
 /// <summary>The response of <c>GET /lab/status</c>.</summary>
 /// <param name="HasOwner">Whether a parent process supervises the nodes, and can kill, pause and start them.</param>

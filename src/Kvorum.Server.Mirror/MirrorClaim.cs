@@ -1,3 +1,4 @@
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Mirror;

@@ -1,4 +1,8 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Features;
+using Kvorum.Server.Http;
+using Kvorum.Server.Jobs;
 
 namespace Kvorum.Server.Mirror;
 

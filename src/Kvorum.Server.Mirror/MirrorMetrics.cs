@@ -1,3 +1,5 @@
+using Kvorum.Server.Documents;
+
 namespace Kvorum.Server.Mirror;
 
 /// <summary>Writes the Redis mirror's metrics.</summary>

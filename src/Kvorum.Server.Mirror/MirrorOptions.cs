@@ -1,3 +1,6 @@
+using Kvorum.Server.Features;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Mirror;

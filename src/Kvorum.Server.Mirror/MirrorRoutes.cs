@@ -1,3 +1,6 @@
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Mirror;

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Server.Mirror;
 

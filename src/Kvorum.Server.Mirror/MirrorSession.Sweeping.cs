@@ -1,6 +1,8 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Protocol.Resp;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Server.Mirror;
 

@@ -1,3 +1,5 @@
+using Kvorum.Server.Documents;
+
 namespace Kvorum.Server.Mirror;
 
 /// <summary>An immutable status of a mirror. Its counters start at zero when the process starts.</summary>

@@ -3,8 +3,9 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Text;
 using Kvorum.Protocol.Tls;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Mirror;
 
 /// <summary>The Redis server, database and key prefix of a mirror.</summary>
 internal sealed record MirrorTarget(string Host, int Port, int Database)

@@ -3,6 +3,9 @@ using System.Security.Cryptography;
 using Kvorum.Node;
 using Kvorum.Protocol.Resp;
 using Kvorum.Protocol.Sockets;
+using Kvorum.Server.Input;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Mirror;

@@ -1,3 +1,5 @@
+using Kvorum.Server.Input;
+
 namespace Kvorum.Server.Mirror;
 
 /// <summary>

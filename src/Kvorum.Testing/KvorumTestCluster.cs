@@ -1,5 +1,8 @@
 using Kvorum.Node;
 using Kvorum.Server;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Hosting.Embedding;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 

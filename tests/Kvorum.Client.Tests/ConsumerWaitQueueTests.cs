@@ -1,4 +1,4 @@
-using Kvorum.Server.Etcd;
+using Kvorum.Server.Api.Etcd;
 
 namespace Kvorum.Client.Tests;
 

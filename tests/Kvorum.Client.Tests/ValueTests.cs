@@ -167,7 +167,7 @@ public sealed partial class ValueTests
         public static Level At(int height) => new() { Height = height };
     }
 
-    [JsonDerivedType(typeof(Circle), "circle")]
+    [System.Text.Json.Serialization.JsonDerivedType(typeof(Circle), "circle")]
     internal abstract record Shape;
 
     internal sealed record Circle(int Radius) : Shape;

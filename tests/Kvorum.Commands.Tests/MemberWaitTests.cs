@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using Kvorum.Client;
 using Kvorum.Commands.Members;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;

@@ -1,5 +1,5 @@
 using Kvorum.Commands.Members;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Tests;
 

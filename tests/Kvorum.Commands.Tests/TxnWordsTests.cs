@@ -3,7 +3,7 @@ using Kvorum.Client;
 using Kvorum.Commands.Shell;
 using Kvorum.Commands.Tests.Archive;
 using Kvorum.Commands.Transactions;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests;

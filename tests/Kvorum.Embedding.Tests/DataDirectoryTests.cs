@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Kvorum.Embedding.Tests.Running;
 using Kvorum.Node;
 using Kvorum.Server;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.TestHost;
 using Microsoft.Extensions.DependencyInjection;

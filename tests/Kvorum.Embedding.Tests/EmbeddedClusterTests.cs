@@ -1,6 +1,7 @@
 using Kvorum.Embedding.Tests.Running;
 using Kvorum.Node;
 using Kvorum.Server;
+using Kvorum.Server.Hosting.Embedding;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;

@@ -1,6 +1,8 @@
 using Kvorum.Embedding.Tests.Running;
 using Kvorum.Node;
 using Kvorum.Server;
+using Kvorum.Server.Hosting.Embedding;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;

@@ -1,5 +1,7 @@
 using Kvorum.Embedding.Tests.Running;
 using Kvorum.Server;
+using Kvorum.Server.Hosting.Embedding;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;

@@ -1,6 +1,7 @@
 using Kvorum.Embedding.Tests.Running;
 using Kvorum.Node;
 using Kvorum.Server;
+using Kvorum.Server.Requests;
 using Kvorum.Testing;
 
 namespace Kvorum.Embedding.Tests;

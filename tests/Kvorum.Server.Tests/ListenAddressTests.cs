@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Kvorum.Server.Hosting;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests;

@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Kvorum.Server.Http;
 using Kvorum.Server.Tests.Mirror;
 using Kvorum.Server.Tests.Peers;
 

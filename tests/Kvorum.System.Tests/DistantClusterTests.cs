@@ -1,6 +1,6 @@
 using System.Net;
 using System.Text;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 using Kvorum.SystemTests.Checking;
 using Kvorum.SystemTests.Running;
 

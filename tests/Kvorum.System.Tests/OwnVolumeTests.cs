@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using Kvorum.RocksDb;
-using Kvorum.Server;
+using Kvorum.Server.Hosting.Startup;
 
 namespace Kvorum.SystemTests;
 

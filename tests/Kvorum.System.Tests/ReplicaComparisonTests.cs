@@ -1,6 +1,7 @@
 using System.Text;
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
 using Kvorum.SystemTests.Checking;
 
 namespace Kvorum.SystemTests;

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Kvorum.Client;
 using Kvorum.Server;
+using Kvorum.Server.Security;
 using Kvorum.Server.Tests.Security;
 
 namespace Kvorum.SystemTests;

@@ -1,5 +1,8 @@
-using Kvorum.Server;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
 namespace Kvorum.Commands.Archive;
@@ -38,8 +41,8 @@ internal sealed class ArchiveExport(RestoreTarget target, ReplayEngine scratch) 
         try
         {
             var hasOthers = archive.TimelineName is null
-                && Server.Archive.Timeline.All(archive.Store, cancel).Count > 1;
-            var name = $".kvorum-restore-{Server.Archive.ArchiveFormat.HashOf(node.DataPath):x16}";
+                && Server.Backup.Archive.Timeline.All(archive.Store, cancel).Count > 1;
+            var name = $".kvorum-restore-{ArchiveFormat.HashOf(node.DataPath):x16}";
             scratch = new ReplayEngine(Path.Combine(node.DataPath, name), isOnDisk: node.Engine is not null);
             var replay = new ArchiveReplay(archive, scratch.Engine, cancel);
             var export = new ArchiveExport(target, scratch) { HasOthers = hasOthers };
@@ -77,14 +80,14 @@ internal sealed class ArchiveExport(RestoreTarget target, ReplayEngine scratch) 
     }
 
     /// <summary>Captures the replayed state, and throws if a migration had copied only a part of the keys.</summary>
-    /// <exception cref="Server.Archive.ArchiveException">The state is from the middle of a migration.</exception>
+    /// <exception cref="ArchiveException">The state is from the middle of a migration.</exception>
     public static Node.NodeCapture CaptureComplete(ArchiveReplay replay)
     {
         var capture = replay.State.Capture();
         if (capture.State.Migration is { RefusesWrites: true })
         {
             capture.Dispose();
-            throw new Server.Archive.ArchiveException(
+            throw new ArchiveException(
                 $"At revision {replay.State.Revision} a migration had copied only a part of the keys. Choose a later "
                 + "moment.");
         }

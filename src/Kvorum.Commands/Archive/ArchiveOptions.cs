@@ -1,6 +1,8 @@
 using System.CommandLine;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Archive;
 

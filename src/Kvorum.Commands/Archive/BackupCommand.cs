@@ -1,7 +1,8 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using Kvorum.Server.Archive;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Health;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Archive;

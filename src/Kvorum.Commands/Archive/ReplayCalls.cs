@@ -1,6 +1,7 @@
-using Kvorum.Commands.Buckets;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Buckets;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Archive;
 

@@ -1,7 +1,8 @@
 using System.CommandLine;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Auth;
 

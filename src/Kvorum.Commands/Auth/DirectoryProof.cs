@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using Kvorum.Server;
+using Kvorum.Server.Auth;
 
 namespace Kvorum.Commands.Auth;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Auth;
 

@@ -1,5 +1,6 @@
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Health;
 
 namespace Kvorum.Commands.Backup;
 

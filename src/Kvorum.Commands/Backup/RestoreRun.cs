@@ -3,7 +3,9 @@ using System.Text.Json.Nodes;
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Members;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Backup.Restore;
 
 namespace Kvorum.Commands.Backup;
 

@@ -2,8 +2,11 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Health;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Backup;
 

@@ -3,8 +3,10 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Health;
+using Kvorum.Server.Input;
 using Kvorum.Storage;
 using Spectre.Console;
 

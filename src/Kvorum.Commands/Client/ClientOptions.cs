@@ -1,7 +1,8 @@
 using System.CommandLine;
 using Kvorum.Client;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Health;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Client;
 

@@ -1,5 +1,5 @@
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Client;
 

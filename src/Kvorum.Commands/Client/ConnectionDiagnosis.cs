@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Peers;
 
 namespace Kvorum.Commands.Client;
 

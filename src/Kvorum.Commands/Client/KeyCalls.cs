@@ -1,5 +1,5 @@
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Client;
 

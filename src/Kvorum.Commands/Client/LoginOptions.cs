@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Net;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Client;
 

@@ -1,5 +1,6 @@
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
 
 namespace Kvorum.Commands.Client;
 

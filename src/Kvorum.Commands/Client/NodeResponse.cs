@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 using Kvorum.Server.Lab;
 
 namespace Kvorum.Commands.Client;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Client;
 

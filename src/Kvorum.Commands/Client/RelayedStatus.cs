@@ -1,7 +1,8 @@
 using System.Text.Json;
 using Kvorum.Client;
-using Kvorum.Server;
-using Kvorum.Server.Dashboard;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting.Dashboard;
+using Kvorum.Server.Requests;
 
 namespace Kvorum.Commands.Client;
 

@@ -6,7 +6,7 @@ using System.Security.AccessControl;
 using System.Security.Principal;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 using Kvorum.Storage;
 
 namespace Kvorum.Commands.Client;

@@ -2,6 +2,8 @@ using System.CommandLine;
 using System.Net.Security;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
+using Kvorum.Server.Input;
+using Kvorum.Server.Security;
 
 namespace Kvorum.Commands.Client;
 

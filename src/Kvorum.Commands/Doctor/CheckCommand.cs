@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Members;
-using Kvorum.Server;
+using Kvorum.Server.Health;
 
 namespace Kvorum.Commands.Doctor;
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Doctor;
 

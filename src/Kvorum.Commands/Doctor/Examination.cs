@@ -1,7 +1,8 @@
 using System.Diagnostics;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
 
 namespace Kvorum.Commands.Doctor;
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Doctor;
 

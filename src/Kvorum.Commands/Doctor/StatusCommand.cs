@@ -3,7 +3,9 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting.Doctor;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Doctor;

@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Keys;

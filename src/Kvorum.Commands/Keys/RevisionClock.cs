@@ -1,6 +1,6 @@
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Keys;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Lab;
 
 namespace Kvorum.Commands.Lab;
 

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Kvorum.Server.Dashboard;
+using Kvorum.Server.Hosting.Dashboard;
 
 namespace Kvorum.Commands.Lab;
 

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Lab;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Lab;

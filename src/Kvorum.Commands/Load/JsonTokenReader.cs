@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Load;
 

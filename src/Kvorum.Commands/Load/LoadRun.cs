@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Keys;
-using Kvorum.Server;
+using Kvorum.Server.Health;
 
 namespace Kvorum.Commands.Load;
 

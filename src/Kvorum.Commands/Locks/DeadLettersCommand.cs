@@ -4,7 +4,8 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Keys;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Locks;

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Members;
 

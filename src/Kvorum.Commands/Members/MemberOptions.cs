@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Members;
 

@@ -1,4 +1,4 @@
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Members;
 

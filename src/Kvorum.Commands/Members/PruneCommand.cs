@@ -2,7 +2,7 @@ using System.CommandLine;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Members;
 

@@ -1,7 +1,8 @@
 using System.CommandLine;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Members;

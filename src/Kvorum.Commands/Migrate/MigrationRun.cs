@@ -1,7 +1,7 @@
 using Kvorum.Client;
 using Kvorum.Commands.Keys;
 using Kvorum.Kv;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
 using KeyRange = Kvorum.Client.KeyRange;
 
 namespace Kvorum.Commands.Migrate;

@@ -3,8 +3,7 @@ using System.Diagnostics;
 using System.Net.Security;
 using Kvorum.Client;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
 
 namespace Kvorum.Commands.Migrate;
 

@@ -2,6 +2,8 @@ using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Members;
 using Kvorum.Kv;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
 
 namespace Kvorum.Commands.Migrate;
 
@@ -22,7 +24,7 @@ internal sealed class MigrationTarget(KvorumClient client)
         $"{cause} The target stays closed. Start again: stop its nodes, move their data directories away, start them "
         + "and rerun 'kvorum migrate'.");
 
-    public static Server.MigrationReport Parse(RestResponse response)
+    public static MigrationReport Parse(RestResponse response)
     {
         if (response.Status == 404)
         {
@@ -31,7 +33,7 @@ internal sealed class MigrationTarget(KvorumClient client)
         }
 
         MemberCalls.EnsureSuccess(response);
-        return NodeResponse.Read<Server.MigrationReport>(response.Body);
+        return NodeResponse.Read<MigrationReport>(response.Body);
     }
 
     /// <exception cref="CommandFailedException">The migration has failed.</exception>
@@ -55,7 +57,7 @@ internal sealed class MigrationTarget(KvorumClient client)
         CommandCodec.Encode(step, bytes);
         var request = new RestRequest(HttpMethod.Post, Route) { Content = bytes };
         var response = await client.SendAsync(request, cancel).ConfigureAwait(false);
-        if (response.ProblemType != Server.Problem.MigrationRefused.Type)
+        if (response.ProblemType != Problem.MigrationRefused.Type)
         {
             return StatusOf(response);
         }

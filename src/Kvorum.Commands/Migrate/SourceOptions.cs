@@ -2,6 +2,8 @@ using System.CommandLine;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Server;
+using Kvorum.Server.Input;
+using Kvorum.Server.Security;
 
 namespace Kvorum.Commands.Migrate;
 

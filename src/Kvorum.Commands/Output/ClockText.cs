@@ -1,5 +1,5 @@
 using System.Globalization;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands;
 

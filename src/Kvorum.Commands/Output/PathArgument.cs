@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Text.RegularExpressions;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Parsing;
 

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Keys;
-using Kvorum.Server;
+using Kvorum.Server.Health;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Quotas;

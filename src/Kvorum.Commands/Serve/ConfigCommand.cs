@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using Kvorum.Server;
+using Kvorum.Server.Input;
+using Kvorum.Server.Load;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Serve;

@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;

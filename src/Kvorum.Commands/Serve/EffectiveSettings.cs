@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Kvorum.Server;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Serve;
 

@@ -1,5 +1,5 @@
 using Kvorum.RocksDb;
-using Kvorum.Server;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Serve;
 

@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.RocksDb;
-using Kvorum.Server;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 using Command = System.CommandLine.Command;
 

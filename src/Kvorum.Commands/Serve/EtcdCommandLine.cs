@@ -1,5 +1,6 @@
 using System.Text;
-using Kvorum.Server;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Status;
 
 namespace Kvorum.Commands.Serve;
 

@@ -1,4 +1,7 @@
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Serve;
 

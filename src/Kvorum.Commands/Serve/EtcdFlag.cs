@@ -1,3 +1,5 @@
+using Kvorum.Server.Input;
+
 namespace Kvorum.Commands.Serve;
 
 /// <summary>What Kvorum does with a flag of etcd.</summary>
@@ -63,7 +65,7 @@ internal sealed record EtcdFlag(string Name, string Key, bool HasValue, EtcdFlag
     public void ReportUnsupported(
         GivenSetting value, bool isIdle, ICollection<string> warnings, ICollection<string> errors)
     {
-        var text = Server.UserInputText.Clean(value.Text);
+        var text = UserInputText.Clean(value.Text);
         try
         {
             if (text.Length == 0 || Canonical(text) == Row.Unless)

@@ -1,5 +1,7 @@
 using Kvorum.Protocol.Units;
-using Kvorum.Server;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Serve;
 

@@ -1,3 +1,4 @@
+using Kvorum.Server.Input;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;
@@ -20,7 +21,7 @@ internal static class JsonFailure
             args.Contains($"--{EtcdCommandLine.AsEtcd}") ? "json" : null,
         ];
         return args is ["serve", ..] && "json".Equals(
-            formats.Select(format => Server.UserInputText.Clean(format ?? ""))
+            formats.Select(format => UserInputText.Clean(format ?? ""))
                 .FirstOrDefault(format => format.Length > 0),
             StringComparison.OrdinalIgnoreCase);
     }

@@ -1,6 +1,6 @@
 using System.Text;
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Hosting;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;

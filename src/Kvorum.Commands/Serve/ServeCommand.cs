@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Kvorum.Server.Load;
 
 namespace Kvorum.Commands.Serve;
 
@@ -21,7 +22,7 @@ internal static class ServeCommand
         command.Add(exitWhenStdinCloses);
         command.SetAction((parsed, _) =>
         {
-            Server.ProcessMemory.TakeControl();
+            ProcessMemory.TakeControl();
             var warnings = new List<string>();
             var isChild = parsed.GetValue(exitWhenStdinCloses);
             return OperatingSystem.IsWindows() && WindowsService.IsStartedAsOne

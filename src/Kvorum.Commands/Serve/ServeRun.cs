@@ -1,7 +1,9 @@
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Kvorum.Kv;
-using Kvorum.Server;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Hosting.Startup;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 

@@ -1,6 +1,8 @@
 using System.Security.Authentication;
 using Kvorum.RocksDb;
 using Kvorum.Server;
+using Kvorum.Server.Lab;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;

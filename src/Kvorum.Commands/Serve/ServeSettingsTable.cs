@@ -1,6 +1,10 @@
-using Kvorum.Commands.Buckets;
 using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Buckets;
+using Kvorum.Server.Input;
 using Kvorum.Server.Mirror;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Serve;
 

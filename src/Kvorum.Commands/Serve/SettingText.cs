@@ -1,4 +1,6 @@
-using Kvorum.Server;
+using Kvorum.Server.Input;
+using Kvorum.Server.Mirror;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Serve;
 

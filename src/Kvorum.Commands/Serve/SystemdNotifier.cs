@@ -1,6 +1,8 @@
 using System.Net.Sockets;
 using System.Text;
-using Kvorum.Server;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Input;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;

@@ -1,7 +1,7 @@
 using System.Net.Security;
 using Kvorum.Client;
 using Kvorum.Protocol.Units;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Serve;
 

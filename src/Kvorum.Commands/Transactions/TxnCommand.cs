@@ -6,7 +6,7 @@ using System.Text.Unicode;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Keys;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Transactions;

@@ -2,8 +2,8 @@ using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using Kvorum.Client;
-using Kvorum.Server;
-using Kvorum.Server.Rest;
+using Kvorum.Server.Api.Rest;
+using Kvorum.Server.Http;
 
 namespace Kvorum.Commands.Transactions;
 

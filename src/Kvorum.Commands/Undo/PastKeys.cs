@@ -2,8 +2,9 @@ using System.Globalization;
 using Kvorum.Client;
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Documents;
 using IRowVisitor = Kvorum.Kv.IRowVisitor;
 using Row = Kvorum.Kv.Row;
 

@@ -4,8 +4,9 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Undo;
 

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using Kvorum.Client;
-using Kvorum.Commands.Archive;
 using Kvorum.Commands.Keys;
+using Kvorum.Server.Backup.Replay;
 
 namespace Kvorum.Commands.Undo;
 

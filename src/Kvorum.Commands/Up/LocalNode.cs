@@ -6,7 +6,8 @@ using System.Net.Sockets;
 using System.Text;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Hosting;
 
 namespace Kvorum.Commands.Up;
 

@@ -5,7 +5,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Hosting;
 using Kvorum.Storage;
 
 namespace Kvorum.Commands.Up;

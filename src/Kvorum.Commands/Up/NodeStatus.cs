@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Commands.Up;
 

@@ -1,7 +1,8 @@
 using System.CommandLine;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Up;
 

@@ -1,5 +1,5 @@
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Up;
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Up;

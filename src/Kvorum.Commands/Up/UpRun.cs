@@ -1,7 +1,8 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting;
 
 namespace Kvorum.Commands.Up;
 

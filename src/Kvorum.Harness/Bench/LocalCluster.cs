@@ -3,7 +3,8 @@ using System.Net;
 using System.Net.Sockets;
 using Kvorum.Commands;
 using Kvorum.Node;
-using Kvorum.Server;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Harness.Bench;

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Lab;
-using Kvorum.Server;
+using Kvorum.Server.Lab;
 
 namespace Kvorum.Harness.Report;
 

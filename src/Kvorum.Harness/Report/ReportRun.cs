@@ -4,7 +4,7 @@ using Kvorum.Commands;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Lab;
 using Kvorum.Commands.Up;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Harness.Report;
 

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Harness.Report;
 

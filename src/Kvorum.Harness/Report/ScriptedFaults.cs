@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using Kvorum.Commands;
-using Kvorum.Commands.Buckets;
+using Kvorum.Server.Buckets;
 
 namespace Kvorum.Harness.Report;
 

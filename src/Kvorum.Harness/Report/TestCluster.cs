@@ -2,7 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Harness.Report;
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Harness.Report;
 

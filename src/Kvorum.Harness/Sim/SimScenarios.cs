@@ -1,5 +1,5 @@
 using Kvorum.Commands;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;

@@ -1,7 +1,9 @@
 using System.Diagnostics;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Up;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting.Doctor;
 
 namespace Kvorum.Harness.Verify;
 

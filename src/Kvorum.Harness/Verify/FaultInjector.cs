@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using Kvorum.Commands.Up;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Harness.Verify;
 

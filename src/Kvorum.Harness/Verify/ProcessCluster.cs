@@ -7,7 +7,8 @@ using Kvorum.Commands;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Serve;
 using Kvorum.Commands.Up;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting;
 
 namespace Kvorum.Harness.Verify;
 

@@ -1,5 +1,7 @@
 using Kvorum.Kv;
-using Kvorum.Server;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Harness.Verify;
 

@@ -2,10 +2,13 @@ using System.Buffers.Text;
 using System.Text;
 using Google.Protobuf;
 using Kvorum.Kv;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>etcd's Auth service. Passwords are hashed on the node that receives them and never enter the log.</summary>
 internal sealed class AuthService(EtcdNode node)

@@ -1,8 +1,10 @@
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Ends long-running calls when the node has no leader, is impaired (for example, by a hung disk) or is detached. All

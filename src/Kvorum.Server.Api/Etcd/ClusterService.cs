@@ -1,9 +1,11 @@
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// etcd's Cluster service, which lists and changes members. A member added as a voter starts as a learner and is

@@ -1,7 +1,7 @@
 using Bytes = Kvorum.Client.Bytes;
 using ItemChange = Kvorum.Client.ItemChange;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Decides which idle consumers of a work queue to wake. For each item that becomes available, it wakes the consumer

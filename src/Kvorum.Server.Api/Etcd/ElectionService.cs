@@ -1,10 +1,10 @@
 using Google.Protobuf;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>etcd's Election service: elects one leader per name, and publishes the leader's value.</summary>
 internal sealed class ElectionService(EtcdNode node)

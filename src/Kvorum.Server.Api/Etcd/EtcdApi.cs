@@ -1,9 +1,12 @@
-using Kvorum.Server.Etcd.Json;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Etcd.Json;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>All of etcd's services on one node.</summary>
 internal static class EtcdApi

@@ -1,9 +1,9 @@
 using Google.Protobuf;
 using Kvorum.Kv;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Validates etcd requests and converts them to commands and queries. Converts results to etcd responses.

@@ -1,9 +1,10 @@
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Requests;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>Helpers shared by all etcd services: response headers, and checks for a leader and impairment.</summary>
 internal sealed class EtcdNode(ServerContext context)

@@ -1,6 +1,6 @@
 using System.Threading.Channels;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>A consumer of a work queue that waits in <see cref="IdleConsumers"/>.</summary>
 /// <param name="watcher">The consumer's own watcher, which sends no events.</param>

@@ -3,11 +3,12 @@ using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Requests;
 using Bytes = Kvorum.Client.Bytes;
 using QueueKeys = Kvorum.Client.QueueKeys;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Lets all idle consumers of a work queue on this node share one watch, and wakes them one at a time. If each consumer

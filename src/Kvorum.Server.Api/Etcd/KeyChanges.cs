@@ -1,7 +1,8 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>Wraps a watcher so that a single reader can await its events.</summary>
 internal sealed class KeyChanges : IDisposable

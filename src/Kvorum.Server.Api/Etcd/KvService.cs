@@ -2,10 +2,11 @@ using System.Globalization;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Requests;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>etcd's KV service: ranges, writes, transactions, compaction.</summary>
 internal sealed class KvService(EtcdNode node)

@@ -2,10 +2,11 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Kvorum.Kv;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Load;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>etcd's Lease service. Unlike in etcd, renewals are log entries, so any member accepts them.</summary>
 internal sealed class LeaseService(EtcdNode node)

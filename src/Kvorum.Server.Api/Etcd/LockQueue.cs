@@ -2,9 +2,10 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Auth;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// The wait queue of locks and elections. Each contender puts a leased key under the name, and the oldest key wins.

@@ -1,9 +1,9 @@
 using Google.Protobuf;
 using Kvorum.Kv;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>etcd's Lock service, in which the server waits for a lock on the client's behalf.</summary>
 internal sealed class LockService(EtcdNode node)

@@ -1,10 +1,14 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Load;
+using Kvorum.Server.Status;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>etcd's Maintenance service: member status, alarms, hashes and leadership transfer.</summary>
 internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)

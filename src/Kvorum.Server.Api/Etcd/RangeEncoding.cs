@@ -3,9 +3,10 @@ using System.Buffers.Binary;
 using Google.Protobuf;
 using Kvorum.Kv;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Settings;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>Encodes rows straight from the engine, as the <c>kvs</c> field of a <c>RangeResponse</c>.</summary>
 internal static class RangeEncoding

@@ -2,12 +2,12 @@ using Google.Protobuf;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd.Json;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Etcd.Json;
+using Kvorum.Server.Api.Grpc;
 using Microsoft.AspNetCore.Http;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Implements etcd's <c>Range</c> and <c>RangeStream</c>. If the result is sorted by key, its rows are sent as they are

@@ -1,7 +1,7 @@
 using Kvorum.Kv;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Reads a key range in several parts, all at the same revision. For the first few seconds it keeps one view (snapshot)

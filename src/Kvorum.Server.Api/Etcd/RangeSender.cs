@@ -6,12 +6,15 @@ using System.Text.Json;
 using Google.Protobuf;
 using Kvorum.Kv;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd.Json;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Etcd.Json;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Streams the rows of a range to the client in key order as they are read, so that memory use does not grow with the

@@ -1,9 +1,10 @@
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Load;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// One LeaseKeepAlive stream. etcd's clients renew all their leases on a single stream, so renewals are batched: the

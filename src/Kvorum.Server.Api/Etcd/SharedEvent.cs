@@ -1,8 +1,10 @@
 using Google.Protobuf;
 using Kvorum.Kv;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>A watch event, encoded once for all its watchers. Immutable.</summary>
 internal sealed class SharedEvent

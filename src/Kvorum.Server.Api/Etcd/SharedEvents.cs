@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Kvorum.Kv;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Caches recently sent watch events, so that encoding an event and reading its key's previous value happen once, not

@@ -2,12 +2,15 @@ using System.Security.Cryptography;
 using Google.Protobuf;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd.Snapshots;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using Microsoft.Extensions.Logging;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// etcd's Maintenance.Snapshot: streams the store as an etcd database file, with every write that was acknowledged

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Kvorum.Node;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>The state of one watcher on a watch stream: its id, options and progress.</summary>
 internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequest create)

@@ -1,7 +1,9 @@
 using System.Threading.Channels;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Ends the watchers of one stream when their caller loses access, in the way that each kind of client understands.

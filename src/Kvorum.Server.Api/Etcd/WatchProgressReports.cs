@@ -1,7 +1,7 @@
 using System.Threading.Channels;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Tells the client of one watch stream which revision its watchers have reached, periodically and on request. Used

@@ -1,7 +1,7 @@
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>etcd's Watch service: many watchers on one stream.</summary>
 internal sealed class WatchService(EtcdNode node)

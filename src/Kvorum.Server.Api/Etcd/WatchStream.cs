@@ -2,10 +2,14 @@ using System.Threading.Channels;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// One watch stream. A read loop queues the client's requests. Only the write loop touches the watchers and sends

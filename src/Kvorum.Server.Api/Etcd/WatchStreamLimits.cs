@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>The limits of a watch stream.</summary>
 internal static class WatchStreamLimits

@@ -1,7 +1,7 @@
 using Kvorum.Node;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// One item in the queue of a watch stream's write loop: a client's request, a watcher that has events to send (queued

@@ -1,10 +1,12 @@
 using System.Runtime.InteropServices;
 using Google.Protobuf;
 using Kvorum.Kv;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Etcd.Json;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Load;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd;
+namespace Kvorum.Server.Api.Etcd;
 
 /// <summary>
 /// Writes the responses of one watch stream, and reserves memory for their events until they are sent. A protobuf
@@ -126,7 +128,7 @@ internal sealed class WatchWriter(
     {
         var own = (long)next.Change.Bytes;
         var previous = next.PreviousBytes;
-        return call.IsJson ? Json.JsonPipe.StreamCopies * (own + previous) : (2 * own) + previous;
+        return call.IsJson ? JsonPipe.StreamCopies * (own + previous) : (2 * own) + previous;
     }
 
     private bool TryReserve(long bytes)

@@ -1,7 +1,9 @@
 using System.IO.Pipelines;
 using Google.Protobuf;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// A message pipe whose outgoing messages are charged to the memory budget until the client has read them.

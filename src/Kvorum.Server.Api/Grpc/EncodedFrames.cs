@@ -1,8 +1,9 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// Copies already encoded messages into the HTTP response as gRPC frames. It fills each output buffer completely,

@@ -1,8 +1,11 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// Maps failures to etcd's gRPC errors. The codes and texts are part of etcd's API, because clients match them.
@@ -105,7 +108,7 @@ internal static class EtcdErrors
     /// lease.go). So this method uses a different text wherever the client should resume.
     /// </remarks>
     public static (GrpcStatusCode Code, string Detail) StatusOf(
-        Exception failure, Grpc.GrpcMethod method, Grpc.GrpcCall? call) => (call?.EndReason ?? failure) switch
+        Exception failure, GrpcMethod method, GrpcCall? call) => (call?.EndReason ?? failure) switch
         {
             OverloadedException when call is { IsApplied: true } =>
                 (GrpcStatusCode.Unavailable, "kvorum: overloaded after a part of the call was applied"),
@@ -113,7 +116,7 @@ internal static class EtcdErrors
                 (GrpcStatusCode.Unavailable, TooManyRequestsText),
             OverloadedException { Cause: not null } when call is { Referral: not null } =>
                 (GrpcStatusCode.Unavailable, "kvorum: the node is busy"),
-            Grpc.ReferredException when method.IsStreaming =>
+            ReferredException when method.IsStreaming =>
                 (GrpcStatusCode.Unavailable, $"kvorum: {failure.Message}"),
             NoLeaderException or AuthUnknownException when call is not null && MustResume(method, call) =>
                 (GrpcStatusCode.Unavailable, $"kvorum: no leader has updated this node yet. {failure.Message}"),
@@ -125,7 +128,7 @@ internal static class EtcdErrors
     {
         GrpcException grpc => (grpc.Code, grpc.Detail),
         CallerRefusedException refused => StatusOf(Of(refused.Refusal)),
-        NoLeaderException or AuthUnknownException or Grpc.ReferredException =>
+        NoLeaderException or AuthUnknownException or ReferredException =>
             (GrpcStatusCode.Unavailable, NoLeaderText),
         OverloadedException => (GrpcStatusCode.ResourceExhausted, TooManyRequestsText),
         QuotaExceededException quota => (GrpcStatusCode.ResourceExhausted, TextOf(quota.Excess)),
@@ -158,7 +161,7 @@ internal static class EtcdErrors
         return $"rpc error: code = {code} desc = {detail}";
     }
 
-    private static bool MustResume(Grpc.GrpcMethod method, Grpc.GrpcCall call) => method.IsWatch
+    private static bool MustResume(GrpcMethod method, GrpcCall call) => method.IsWatch
         ? call.HasLeader || !call.RequiresLeader
         : method.Use is MemoryUse.Renewals
             && (call.HasLeader || call is { IsGoClient: true, RequiresLeader: false, IsNodeWarmingUp: true });

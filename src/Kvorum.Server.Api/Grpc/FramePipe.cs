@@ -2,9 +2,11 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>Messages as gRPC frames on an HTTP/2 stream.</summary>
 internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(call, copies: 1)

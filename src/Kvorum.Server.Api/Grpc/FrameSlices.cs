@@ -4,8 +4,9 @@ using System.Collections;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>Encodes a large gRPC frame step by step, so that its encoded form is never in memory as a whole.</summary>
 internal static class FrameSlices

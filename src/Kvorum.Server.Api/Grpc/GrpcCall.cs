@@ -1,7 +1,11 @@
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>One gRPC or JSON gateway call, with its metadata, deadline and cancellation.</summary>
 internal sealed class GrpcCall : ClientRequest

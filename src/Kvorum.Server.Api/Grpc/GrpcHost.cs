@@ -2,13 +2,20 @@ using System.Collections.Frozen;
 using System.Globalization;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Tracing;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Primitives;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 internal sealed record CountedMethod(GrpcMethod Method, MethodCounters Counters);
 

@@ -1,7 +1,10 @@
 using Google.Protobuf;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Load;
+using Kvorum.Server.Tracing;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>A method of a service, to be called as gRPC or as JSON.</summary>
 internal abstract class GrpcMethod(string service, string name, Need need)

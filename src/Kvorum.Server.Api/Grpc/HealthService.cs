@@ -1,8 +1,11 @@
 using Kvorum.Protocol.Grpc;
 using Kvorum.Protocol.Health;
+using Kvorum.Server.Health;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using ServingStatus = Kvorum.Protocol.Health.HealthCheckResponse.Types.ServingStatus;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// The standard gRPC health service. It reports SERVING while the node runs and the server is not stopping.

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Kvorum.Node;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// Formats and caches the <see cref="Protocol.Grpc.KvorumMetadata.Incarnations"/> response header, which lists the

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>Reads and writes a call's messages, as gRPC frames or as JSON.</summary>
 internal abstract class MessagePipe

@@ -1,4 +1,6 @@
-namespace Kvorum.Server.Grpc;
+using Kvorum.Server.Auth;
+
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// Defines who may call each gRPC method, directly or through the JSON gateway. Every method must be listed here.

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>What a gRPC method needs of the node. <see cref="ReferralRules"/> decides by it.</summary>
 internal enum Need

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// A message that is queued until the next flush. It is held either as an object, or as the buffers that make up its

@@ -1,7 +1,7 @@
 using Kvorum.Protocol.Grpc;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// Adds the size and the limit to a "request is too large" error for Kvorum's clients. Other clients get etcd's message

@@ -1,6 +1,8 @@
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// Sends gRPC clients on to another member while this node is detached or warming up. <see cref="ReferralRules"/>

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>What a check does with a call. All but the first also close the connection, if that is due.</summary>
 internal enum Verdict

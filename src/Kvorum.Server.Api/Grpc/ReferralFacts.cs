@@ -1,6 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>The moments at which <see cref="Referral"/> checks a call.</summary>
 internal enum Moment

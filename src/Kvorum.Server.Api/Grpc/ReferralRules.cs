@@ -1,10 +1,11 @@
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 using static Kvorum.Node.StartPhase;
-using static Kvorum.Server.Grpc.ClientKind;
-using static Kvorum.Server.Grpc.Moment;
-using static Kvorum.Server.Grpc.Verdict;
+using static Kvorum.Server.Api.Grpc.ClientKind;
+using static Kvorum.Server.Api.Grpc.Moment;
+using static Kvorum.Server.Api.Grpc.Verdict;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// Decides whether a node serves a gRPC call, makes it wait, or refuses it. These are pure functions. DESIGN.md gives

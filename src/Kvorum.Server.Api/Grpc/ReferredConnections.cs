@@ -1,8 +1,9 @@
 using System.Runtime.CompilerServices;
+using Kvorum.Server.Load;
 using Kvorum.Server.OnePort;
 using Microsoft.AspNetCore.Connections.Features;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// Decides, on a node that cannot serve, which watches to accept nevertheless, and which connections to close. Only a

@@ -1,6 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>Sends a call on to another member; see <see cref="Referral"/>.</summary>
 internal sealed class ReferredException(StartPhase phase)

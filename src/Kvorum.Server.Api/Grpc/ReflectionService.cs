@@ -3,8 +3,9 @@ using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Protocol.Health;
 using Kvorum.Protocol.Reflection;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Grpc;
+namespace Kvorum.Server.Api.Grpc;
 
 /// <summary>
 /// The standard gRPC reflection service (v1 and v1alpha), which describes the services and their messages to tools.

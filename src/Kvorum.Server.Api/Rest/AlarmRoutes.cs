@@ -1,8 +1,12 @@
 using System.Text.Json.Nodes;
 using Kvorum.Kv;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Lists and clears alarms: <c>/v1/alarms</c>.</summary>
 internal sealed class AlarmRoutes(MemberDirectory directory)

@@ -1,9 +1,12 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Login, logout and the caller's identity: <c>/v1/auth</c>. No route sets or reads cookies.</summary>
 internal static class AuthRoutes

@@ -1,8 +1,9 @@
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.WebUtilities;
 using Microsoft.Net.Http.Headers;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// Reads a form's <c>value</c> field as raw bytes. The framework's form reader would replace invalid UTF-8.

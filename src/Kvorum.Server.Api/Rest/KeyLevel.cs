@@ -1,7 +1,10 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// Lists one level below a prefix, like a directory. Keys that are equal up to the next delimiter form one folder. The

@@ -1,8 +1,12 @@
 using System.Globalization;
 using Kvorum.Kv;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Reads, writes and deletes one key with its raw value: <c>/v1/kv/{key}</c>.</summary>
 internal static class KeyRoutes

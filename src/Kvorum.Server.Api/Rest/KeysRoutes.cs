@@ -1,8 +1,11 @@
 using System.Text.Json;
 using Kvorum.Kv;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// Serves lists of strings at <c>/keys/{key}</c>. The error texts are part of that API and must not change.

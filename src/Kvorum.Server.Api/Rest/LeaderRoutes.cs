@@ -1,7 +1,11 @@
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Shows the leader and transfers leadership: <c>/v1/leader</c>.</summary>
 internal sealed class LeaderRoutes(MemberDirectory directory)

@@ -2,9 +2,14 @@ using System.Globalization;
 using System.Text.Json;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Lists the keys under a prefix, in pages that all use the same revision: <c>GET /v1/kv</c>.</summary>
 /// <remarks>

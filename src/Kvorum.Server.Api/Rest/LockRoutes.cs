@@ -1,8 +1,12 @@
 using System.Buffers.Text;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Lists locks with their holders and waiters, and queues: <c>/v1/locks</c> and <c>/v1/queues</c>.</summary>
 internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)

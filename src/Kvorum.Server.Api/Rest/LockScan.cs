@@ -4,8 +4,10 @@ using System.Text.Json;
 using System.Text.RegularExpressions;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// Finds locks, semaphores and elections, and reports their holders and waiters (docs/layouts.md, "Lock keys").

@@ -1,8 +1,13 @@
 using System.Text.Json;
 using Kvorum.Kv;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Shows and advances a migration into this cluster: <c>/v1/migration</c>.</summary>
 internal sealed class MigrationRoutes(ServerContext context)

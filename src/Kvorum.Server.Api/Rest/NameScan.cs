@@ -1,7 +1,9 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// Scans incrementally for locks or queues, which it recognizes by the pattern of their keys under <c>NAME/</c>. Each

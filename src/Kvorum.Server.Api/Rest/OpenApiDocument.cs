@@ -1,6 +1,8 @@
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// Serves <c>GET /openapi.json</c>, which describes the client port's routes. The document is not generated from the

@@ -2,8 +2,9 @@ using System.Buffers.Binary;
 using System.Buffers.Text;
 using System.Security.Cryptography;
 using Kvorum.Kv;
+using Kvorum.Server.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// The opaque continuation token of a listing: its revision, its total count, and the last key (in key order) or the

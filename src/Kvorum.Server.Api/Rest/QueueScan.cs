@@ -2,12 +2,14 @@ using System.Buffers;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
 using ItemKeys = Kvorum.Client.ItemKeys;
 using ItemState = Kvorum.Client.ItemState;
 using LetterErrors = Kvorum.Client.LetterErrors;
 using QueueId = Kvorum.Client.QueueId;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Finds the queues of Kvorum's client library by their keys, NAME/items/ID and NAME/dead/ID.</summary>
 internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)

@@ -1,8 +1,12 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Translates between revisions and times, as this node saw them: <c>GET /v1/revision</c>.</summary>
 internal sealed class RevisionRoute(Func<LogMarks> currentMarks, Func<NodeStatus> status)

@@ -3,9 +3,12 @@ using System.Text;
 using System.Text.Unicode;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// The short-form API: <c>GET /{key}</c>, and <c>POST /{key}</c> with a form field <c>value</c>. Followers redirect to

@@ -1,8 +1,12 @@
 using System.Text.Json;
 using Kvorum.Kv;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>JSON helpers shared by the quota and usage responses.</summary>
 internal static class TenantJson

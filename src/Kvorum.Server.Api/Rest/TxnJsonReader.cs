@@ -1,8 +1,10 @@
 using System.Globalization;
 using System.Text.Json;
 using Kvorum.Kv;
+using Kvorum.Server.Http;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// Reads a transaction as JSON: <c>{"compare": […], "then": […], "else": […]}</c>. The shapes are in docs/http-api.md.

@@ -2,9 +2,13 @@ using System.Globalization;
 using System.Text.Json;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Transactions and compaction: <c>POST /v1/txn</c>, <c>POST /v1/compact</c>.</summary>
 internal static class TxnRoutes

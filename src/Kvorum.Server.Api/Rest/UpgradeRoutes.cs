@@ -1,8 +1,13 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Shows and raises the cluster version: <c>/v1/upgrade</c>.</summary>
 internal sealed class UpgradeRoutes(MemberDirectory directory)

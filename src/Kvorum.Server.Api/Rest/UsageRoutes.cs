@@ -1,9 +1,15 @@
 using System.Buffers.Text;
 using System.Text.Json;
 using Kvorum.Kv;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>Reports storage by prefix and load by user: <c>/v1/usage</c>.</summary>
 internal sealed class UsageRoutes(RequestGate gate)

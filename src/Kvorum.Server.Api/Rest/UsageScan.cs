@@ -1,6 +1,7 @@
 using Kvorum.Kv;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Rest;
+namespace Kvorum.Server.Api.Rest;
 
 /// <summary>
 /// Sums the sizes of keys and values for each group of keys directly below a prefix, like <c>du</c> for folders, and

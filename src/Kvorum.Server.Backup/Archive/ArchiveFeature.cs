@@ -1,6 +1,10 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Features;
+using Kvorum.Server.Health;
+using Kvorum.Server.Jobs;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>Connects continuous backup to its server.</summary>
 internal sealed class ArchiveFeature(Archiver archiver) : IFeature

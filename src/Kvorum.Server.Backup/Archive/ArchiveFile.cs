@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 internal enum ArchiveFileKind
 {

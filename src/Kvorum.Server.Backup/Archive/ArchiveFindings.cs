@@ -1,4 +1,7 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// Diagnoses an archive that fails, lags, is not available to every node, or is used by another cluster.

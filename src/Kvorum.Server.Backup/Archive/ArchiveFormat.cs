@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Node;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>A file of an archive cannot be used; the message names it and the cause.</summary>
 internal sealed class ArchiveException(string message, Exception? inner = null) : Exception(message, inner)

@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>The key that encrypts an archive.</summary>
 internal sealed class ArchiveKey(byte[] secret)

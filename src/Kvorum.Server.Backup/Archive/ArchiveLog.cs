@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Archive;
 
 internal static partial class ArchiveLog
 {

@@ -1,6 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// Monitors what other nodes write to the archive. The archive keeps a cluster's history in a folder called a timeline.

@@ -1,7 +1,10 @@
 using Kvorum.Node;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// The state that the archive's three background jobs share, and from which its status is reported. Thread-safe.

@@ -3,9 +3,9 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Kvorum.Node;
 using Kvorum.Storage;
-using static Kvorum.Server.Archive.ArchiveFormat;
+using static Kvorum.Server.Backup.Archive.ArchiveFormat;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>Reads one file of an archive. No byte is returned before its block has been verified.</summary>
 /// <remarks>Every method throws <see cref="ArchiveException"/> if the file is corrupt or was altered.</remarks>

@@ -1,4 +1,8 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>The validated settings of the archive.</summary>
 /// <param name="Location">A full path, or an s3:// URL.</param>

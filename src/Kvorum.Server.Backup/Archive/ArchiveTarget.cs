@@ -1,7 +1,9 @@
 using Kvorum.Node;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>The node and the archive that it writes.</summary>
 /// <param name="CurrentNode">Returns the node, which changes when the fault lab restarts it.</param>

@@ -4,9 +4,9 @@ using System.Security.Cryptography;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Storage;
-using static Kvorum.Server.Archive.ArchiveFormat;
+using static Kvorum.Server.Backup.Archive.ArchiveFormat;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>Writes one file of an archive: compressed, optionally encrypted, checksummed blocks.</summary>
 internal sealed class ArchiveWriter : IDisposable

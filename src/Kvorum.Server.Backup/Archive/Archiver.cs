@@ -1,7 +1,10 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Requests;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// Runs the three archiving jobs: copying the Raft log to the archive, taking full backups, and monitoring the archive.

@@ -1,6 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>The settings of continuous backup, as the operator gave them.</summary>
 internal sealed record ArchivingOptions : IFeatureOptions

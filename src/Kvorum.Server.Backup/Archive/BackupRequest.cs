@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// The file in an archive's root that asks a cluster for a full backup (docs/internals/formats.md, "Archive"). After

@@ -1,6 +1,8 @@
 using System.Text.RegularExpressions;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// A parsed URL of the form s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME. It never holds credentials, so it is safe

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// A span of wall-clock time that no leader saw pass, because the clock jumped ahead or the cluster was down. An empty

@@ -1,6 +1,6 @@
 using Kvorum.Storage;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>An archive in a directory, usually a network mount that all nodes share.</summary>
 internal sealed class DirectoryStore(string root) : IArchiveStore

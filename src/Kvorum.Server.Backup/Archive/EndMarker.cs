@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// An empty file that says how far a timeline's log had been archived (docs/internals/formats.md, "Archive"). Its name

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>Keeps the <see cref="EndMarker"/> of the timeline that this node writes close to its log's end.</summary>
 internal sealed class EndMarkerWriter(ArchiveTarget target, Timeline timeline)

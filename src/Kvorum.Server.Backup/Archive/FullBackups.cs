@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// Keeps the cluster's history in the archive restorable while this node is leader: checks that no files are missing,

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// The storage for an archive's files. Names use '/' as the separator. Methods block and are thread-safe.

@@ -1,7 +1,7 @@
 using System.Text;
 using Kvorum.Node;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// Records in the data directory which timeline (a cluster's folder in the archive) this node last wrote or read. After

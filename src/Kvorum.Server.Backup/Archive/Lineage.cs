@@ -1,6 +1,8 @@
 using System.Globalization;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// Manages the marker files of a timeline, which is one cluster's folder in the archive (docs/internals/formats.md,

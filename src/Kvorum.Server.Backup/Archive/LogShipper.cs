@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// Copies applied log entries from the leader's disk to the backup archive. Only the current log position is kept in

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// Deletes the files that are not needed to restore the retention period. An interrupted run leaves a valid archive.

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// The clock that decides when archive files expire. It runs on from the time of the newest log file at the pace of the

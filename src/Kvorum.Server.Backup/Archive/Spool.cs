@@ -1,7 +1,8 @@
 using System.Buffers;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>
 /// Buffers an archive file until it is uploaded. The end of the file is kept in memory, and the rest on the data disk.

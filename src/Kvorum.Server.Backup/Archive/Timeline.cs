@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 
-namespace Kvorum.Server.Archive;
+namespace Kvorum.Server.Backup.Archive;
 
 /// <summary>A span of time in which any point can be restored: a full backup and the unbroken log after it.</summary>
 /// <param name="Fulls">The period's full backups, oldest first. There is at least one.</param>

@@ -1,8 +1,8 @@
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
 
-namespace Kvorum.Commands.Archive;
+namespace Kvorum.Server.Backup.Replay;
 
 /// <summary>
 /// Rebuilds the state at a point in time by loading a full backup and applying the log after it. It verifies the state

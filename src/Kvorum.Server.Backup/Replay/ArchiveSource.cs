@@ -1,7 +1,7 @@
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Commands.Archive;
+namespace Kvorum.Server.Backup.Replay;
 
 /// <summary>
 /// Opens a backup archive for a command, lists its timelines (one cluster's history each), and finds the restorable

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 
-namespace Kvorum.Commands.Archive;
+namespace Kvorum.Server.Backup.Replay;
 
 /// <summary>Reads a date and a time of day as people type them, and as 'date' and logs print them.</summary>
 internal static partial class DateTimeParser

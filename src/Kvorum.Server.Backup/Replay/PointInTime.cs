@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Kvorum.Protocol.Units;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Commands.Archive;
+namespace Kvorum.Server.Backup.Replay;
 
 /// <summary>
 /// A point in time, given by the user as a revision or a time. With neither, it means the latest state.

@@ -1,7 +1,6 @@
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
 
-namespace Kvorum.Commands.Archive;
+namespace Kvorum.Server.Backup.Replay;
 
 /// <summary>Prefetches the next archive files while one is replayed, to hide the latency of each request.</summary>
 internal static class ReadAhead

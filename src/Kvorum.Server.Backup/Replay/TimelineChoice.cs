@@ -1,6 +1,6 @@
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
 
-namespace Kvorum.Commands.Archive;
+namespace Kvorum.Server.Backup.Replay;
 
 /// <summary>
 /// Decides whether the timeline to restore (one cluster's continuous history in a backup archive) can be chosen

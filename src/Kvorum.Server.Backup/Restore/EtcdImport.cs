@@ -1,8 +1,11 @@
 using System.Security.Cryptography;
 using Kvorum.Node;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Restore;
 
 /// <summary>The contents of a new data directory after an import.</summary>
 /// <param name="Revision">The store's revision, which is at least the snapshot's.</param>

@@ -1,7 +1,12 @@
 using Kvorum.Node;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Restore;
 
 /// <summary>
 /// Compares a cluster that started on empty directories with its backups and its archive. While those hold data and

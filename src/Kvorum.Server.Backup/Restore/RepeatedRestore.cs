@@ -1,6 +1,10 @@
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Restore;
 
 /// <summary>
 /// Refuses a restore that would have no effect. Restoring one file twice gives the same cluster id, so a member that

@@ -1,7 +1,10 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Restore;
 
 /// <summary>
 /// The data directory that a restore writes to. Disposing this object before <see cref="Complete"/> removes what the

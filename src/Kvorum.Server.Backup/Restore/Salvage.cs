@@ -1,10 +1,15 @@
 using System.Text.Json;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Restore;
 
 /// <summary>Describes what a <see cref="Salvage"/> recovered and what was lost.</summary>
 /// <param name="Applied">The last log entry that the backup includes.</param>

@@ -1,6 +1,6 @@
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Scheduled;
 
 /// <summary>
 /// Writes a file atomically. The content goes to a locked temporary file in the same directory, which replaces the

@@ -1,8 +1,10 @@
 using System.Globalization;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Scheduled;
 
 /// <param name="Time">The backup holds every write that was acknowledged before this time.</param>
 internal sealed record BackupFile(string Name, DateTimeOffset Time, long Revision, long? SizeBytes = null);

@@ -1,8 +1,13 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Features;
+using Kvorum.Server.Health;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Requests;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Scheduled;
 
 /// <summary>Connects scheduled backups to their server.</summary>
 internal sealed class BackupFeature(BackupSchedule schedule) : IFeature

@@ -1,4 +1,7 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+
+namespace Kvorum.Server.Backup.Scheduled;
 
 /// <summary>Diagnoses scheduled backups that fail or are late.</summary>
 internal static class BackupFindings

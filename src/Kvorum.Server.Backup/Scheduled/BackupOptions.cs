@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Backup.Scheduled;
 
 /// <summary>The settings of scheduled backups, as the operator gave them.</summary>
 internal sealed record BackupOptions : IFeatureOptions

@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Scheduled;
 
 /// <summary>
 /// Records which cluster each of a node's backups belongs to (docs/internals/formats.md). A cluster is identified by

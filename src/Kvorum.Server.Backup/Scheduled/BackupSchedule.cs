@@ -1,10 +1,14 @@
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Scheduled;
 
 /// <summary>
 /// Takes a backup whenever the last successful backup is older than the configured interval. A failed backup never

@@ -1,6 +1,8 @@
 using System.Text.RegularExpressions;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Scheduled;
 
 /// <summary>The validated settings of scheduled backups.</summary>
 internal sealed partial record BackupSettings(string Directory, TimeSpan Interval, int Kept)

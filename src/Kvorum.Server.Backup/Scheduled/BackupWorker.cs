@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Scheduled;
 
 /// <summary>
 /// Runs one operation at a time on a disk that may hang. A blocked system call cannot be cancelled, so the thread that

@@ -3,9 +3,10 @@ using System.Text;
 using System.Text.Unicode;
 using Google.Protobuf;
 using Kvorum.Kv;
+using Kvorum.Server.Input;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// Converts users and roles to and from etcd's bbolt buckets. Tokens, and the secret with which members authenticate

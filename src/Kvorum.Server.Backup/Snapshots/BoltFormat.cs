@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// bbolt's file format, version 2. A file consists of fixed-size pages, each with its number, kind and count of

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// Builds a page: the rows of a leaf, or the first keys of a branch's children. Keys must be added in ascending order.

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// Writes a bbolt database file sequentially. Buckets must come in name order, and their rows in key order. A leaf is

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using Kvorum.Kv;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// Encodes one version of a key as etcd stores it: an mvccpb.KeyValue, keyed by revision. A tombstone has only the key

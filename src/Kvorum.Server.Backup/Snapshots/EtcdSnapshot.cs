@@ -1,6 +1,4 @@
-using Kvorum.Server.Etcd.Snapshots;
-
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>A summary of a snapshot in etcd's format, saved by etcd or Kvorum.</summary>
 /// <param name="Revision">The store's revision.</param>

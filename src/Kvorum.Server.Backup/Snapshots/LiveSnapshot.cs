@@ -1,7 +1,8 @@
 using Kvorum.Node;
+using Kvorum.Server.Requests;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>Takes a snapshot of a running node, for a client or for a scheduled backup.</summary>
 internal static class LiveSnapshot

@@ -3,7 +3,7 @@ using System.Text;
 using System.Text.Unicode;
 using Kvorum.Kv;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>Stores quotas and lease owners in a snapshot, in extra buckets that etcd ignores.</summary>
 internal static class QuotaBuckets

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 using Kvorum.Kv;
 using Kvorum.Storage;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// An external sort of rows from key order into revision order. It sorts batches in memory and writes each to a file as

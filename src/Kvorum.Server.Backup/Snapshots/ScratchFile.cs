@@ -1,7 +1,7 @@
 using Kvorum.Protocol.Grpc;
 using Kvorum.Storage;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// An unlinked temporary file, which disappears when it is closed or the process dies. It never uses the disk space

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>Verifies a snapshot file's hash and, if possible, locates any corruption.</summary>
 internal sealed class SnapshotCheck(FileStream file, string path, BoltReader database)

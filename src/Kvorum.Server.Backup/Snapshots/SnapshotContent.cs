@@ -4,7 +4,7 @@ using Google.Protobuf;
 using Kvorum.Kv;
 using V3 = Kvorum.Protocol.Etcd;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>Reads an etcd snapshot as the initial state of a cluster.</summary>
 internal sealed class SnapshotContent : IDisposable

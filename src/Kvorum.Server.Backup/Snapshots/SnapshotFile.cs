@@ -4,7 +4,7 @@ using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Storage;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// The state at one applied index as an etcd 3.5 database file. The file is generated as it is read, so only the leases

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>Identifies, from its first bytes, the format of a file that was given as a snapshot.</summary>
 internal static class SnapshotFormat

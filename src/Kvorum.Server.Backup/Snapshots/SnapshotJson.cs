@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
+using Kvorum.Server.Documents;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// Reads and writes the JSON rows of etcd's database, by the conventions of <see cref="ServerJson"/>.

@@ -2,8 +2,9 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>Converts members to and from their form in etcd's database: JSON, keyed by the member id.</summary>
 internal static class SnapshotMember

@@ -1,7 +1,7 @@
 using System.Text.Json.Serialization;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>A member in etcd's database.</summary>
 internal sealed record MemberRow(

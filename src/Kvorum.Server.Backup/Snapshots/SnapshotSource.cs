@@ -1,8 +1,10 @@
 using System.Formats.Tar;
 using System.IO.Compression;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>
 /// Opens a backup (a file, pipe, archive or etcd data directory) as a seekable database file. Pipes and archives are

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using Kvorum.Kv;
 using Kvorum.Storage;
 
-namespace Kvorum.Server.Etcd.Snapshots;
+namespace Kvorum.Server.Backup.Snapshots;
 
 /// <summary>A key and value in a bbolt bucket. The bytes are valid only until the next row is read.</summary>
 internal readonly record struct BucketRow(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)

@@ -1,7 +1,13 @@
 using System.Text.Json.Nodes;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Input;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// <c>GET /dashboard/backups</c>: lists the available backups with the commands to restore them. It uses only the

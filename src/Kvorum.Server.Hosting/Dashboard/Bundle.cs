@@ -2,9 +2,10 @@ using System.Collections.Frozen;
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// The dashboard's files, built from <c>web/</c> and embedded in this assembly. They link to each other by relative

@@ -1,4 +1,7 @@
-namespace Kvorum.Server.Dashboard;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Requests;
+
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// Collects the events of all nodes, including this one, and forwards them to the open dashboard pages.

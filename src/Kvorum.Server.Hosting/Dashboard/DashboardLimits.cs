@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>The dashboard's limits and intervals.</summary>
 internal static class DashboardLimits

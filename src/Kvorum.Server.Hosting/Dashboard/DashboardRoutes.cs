@@ -1,8 +1,13 @@
 using System.Text.Json.Nodes;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>Serves the dashboard's files, event streams and data.</summary>
 internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)

@@ -1,7 +1,9 @@
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// Sends server-sent events to one client until it disconnects, its credentials are revoked or the server stops.

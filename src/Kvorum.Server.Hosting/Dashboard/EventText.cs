@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text.Json;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>Formats server-sent events: "data: ", one line of JSON, and an empty line.</summary>
 internal static class EventText

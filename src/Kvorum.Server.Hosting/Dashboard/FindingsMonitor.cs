@@ -1,7 +1,13 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting.Doctor;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>Probes every node and diagnoses the cluster by the same rules as 'kvorum doctor'.</summary>
 /// <remarks>

@@ -2,8 +2,9 @@ using System.Buffers;
 using System.Text;
 using System.Text.Json;
 using Kvorum.Kv;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// Removes from dashboard events the keys that a caller may not read. Keys appear only in the text descriptions of log

@@ -1,7 +1,9 @@
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// Determines from the other members' recorded events when an unreachable member was last in contact.

@@ -1,4 +1,6 @@
-namespace Kvorum.Server.Dashboard;
+using Kvorum.Server.Requests;
+
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>Chooses the base URL for the dashboard's requests to another member.</summary>
 internal static class MemberRoot

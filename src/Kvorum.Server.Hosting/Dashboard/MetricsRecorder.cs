@@ -1,7 +1,10 @@
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Status;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// Once a second, appends the node's metrics to its recording of events (docs/layouts.md, "metrics"). The values come

@@ -1,7 +1,10 @@
 using System.Globalization;
 using System.Net.Http.Headers;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// Reads another node's event feed, resuming without a gap after each reconnection, and reports changes in that node's

@@ -1,6 +1,11 @@
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// <c>GET /v1/nodes</c>: the status of every member that responds, for clients that can reach only this node.

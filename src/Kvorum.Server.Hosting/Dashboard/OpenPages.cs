@@ -1,6 +1,9 @@
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// Tracks the dashboard pages that are open on this node. They share one <see cref="ClusterMonitor"/>, which runs while

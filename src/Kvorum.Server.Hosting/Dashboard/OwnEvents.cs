@@ -1,7 +1,7 @@
 using System.Buffers;
 using Kvorum.Node;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>Reads this node's recording for one client, as one server-sent event per line.</summary>
 /// <param name="after">Only events with a higher sequence number are read.</param>

@@ -1,4 +1,4 @@
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>The queue of unsent events of one open dashboard page. Thread-safe.</summary>
 /// <param name="cutOff">Aborts the page's connection.</param>

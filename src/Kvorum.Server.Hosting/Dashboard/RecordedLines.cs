@@ -3,7 +3,7 @@ using System.Buffers.Text;
 using System.Runtime.CompilerServices;
 using Kvorum.Node;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>Iterates over the lines of one recording, with their timestamps. Not thread-safe.</summary>
 /// <param name="blocks">Blocks of complete lines.</param>

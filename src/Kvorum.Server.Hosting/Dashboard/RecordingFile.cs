@@ -1,9 +1,10 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>
 /// Merges the nodes' event recordings into one file (docs/layouts.md): a header line, then the events in time order.

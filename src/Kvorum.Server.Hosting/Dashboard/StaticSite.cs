@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace Kvorum.Server.Dashboard;
+namespace Kvorum.Server.Hosting.Dashboard;
 
 /// <summary>Exports the dashboard and its recorded tours as static files that work without a server.</summary>
 /// <remarks>

@@ -1,4 +1,9 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+
+namespace Kvorum.Server.Hosting.Doctor;
 
 /// <summary>Derives a cluster's problems from the collected node reports. Makes no network calls.</summary>
 internal static class Diagnosis

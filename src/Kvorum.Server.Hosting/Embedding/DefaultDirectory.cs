@@ -1,6 +1,8 @@
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Hosting;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>
 /// The rules for an embedded node's default data directory. It lies under the content root, which a deployment

@@ -3,7 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>
 /// Registers a default service while the host is being built, unless the application has registered its own by then.

@@ -1,6 +1,8 @@
+using Kvorum.Server.Health;
+using Kvorum.Server.Requests;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>
 /// The health check of an embedded node. Unhealthy means that the node has stopped and the application must be

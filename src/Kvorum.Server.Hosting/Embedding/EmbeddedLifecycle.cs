@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Hosting;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>
 /// Starts and stops an embedded node together with the .NET host. The node is not itself registered as a hosted

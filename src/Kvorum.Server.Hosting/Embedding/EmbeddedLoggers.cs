@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>
 /// Wraps the application's loggers, and replaces flag names in messages with <see cref="KvorumOptions"/> property

@@ -1,13 +1,16 @@
 using Kvorum.Client;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>
 /// An application's embedded node. It starts before the application's services and web server and stops after them, so

@@ -1,7 +1,11 @@
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>
 /// Converts an application's <see cref="KvorumOptions"/> to server options, and validates them at startup.

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 internal static partial class EmbeddingLog
 {

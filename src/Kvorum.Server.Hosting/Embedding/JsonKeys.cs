@@ -4,6 +4,8 @@ using System.Text.Json.Serialization.Metadata;
 using Kvorum.Client;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Hosting.Embedding;
+using Kvorum.Server.Requests;
 
 namespace Kvorum.Server;
 

@@ -1,8 +1,9 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>The byte-level operations shared by <see cref="TextKeys"/> and <see cref="JsonKeys"/>.</summary>
 internal static class KeyCalls

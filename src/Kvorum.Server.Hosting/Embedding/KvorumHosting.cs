@@ -1,5 +1,6 @@
 using Kvorum.Client;
 using Kvorum.Node;
+using Kvorum.Server.Hosting.Embedding;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;

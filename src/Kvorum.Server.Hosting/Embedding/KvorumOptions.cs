@@ -1,3 +1,7 @@
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Settings;
+
 namespace Kvorum.Server;
 
 /// <summary>

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>
 /// Replaces command-line flag names in errors and log messages with <see cref="KvorumOptions"/> property names. An

@@ -1,7 +1,8 @@
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Embedding;
 
 /// <summary>
 /// Strips the application's route prefix from a request while the node's routes handle it, and restores it afterwards.

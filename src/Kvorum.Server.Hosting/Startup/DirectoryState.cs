@@ -1,7 +1,10 @@
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Startup;
 
 /// <summary>How a node starts, or why it refuses to, given its data directory and its settings.</summary>
 internal enum StartCase

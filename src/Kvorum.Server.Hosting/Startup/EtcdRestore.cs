@@ -1,11 +1,15 @@
 using System.Globalization;
 using System.Text;
 using Kvorum.Node;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Startup;
 
 /// <summary>
 /// Converts a directory that etcd's 'snapshot restore' has filled, so that a node can start in it. The node's files are

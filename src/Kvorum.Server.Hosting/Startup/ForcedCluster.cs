@@ -1,9 +1,13 @@
 using System.Security.Cryptography;
 using Kvorum.Node;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Startup;
 
 /// <summary>
 /// Implements --force-new-cluster, which makes this node's data the initial state of a new single-node cluster. The

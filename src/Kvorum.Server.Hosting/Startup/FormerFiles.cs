@@ -1,8 +1,16 @@
 using System.Globalization;
 using Kvorum.Node;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Input;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Startup;
 
 /// <summary>Moves aside or deletes a node's old data, in steps that can resume after a crash.</summary>
 internal sealed class FormerFiles(ServerOptions options)

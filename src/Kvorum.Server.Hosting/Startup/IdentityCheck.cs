@@ -1,7 +1,12 @@
 using Kvorum.Node;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Startup;
 
 /// <summary>
 /// Checks, before a node opens its data directory, that starting it does not conflict with a running cluster or with a

@@ -1,8 +1,16 @@
 using Kvorum.Node;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Startup;
 
 /// <summary>
 /// Prepares a data directory for the node to open. Startup locks the directory, reads it, determines the node's

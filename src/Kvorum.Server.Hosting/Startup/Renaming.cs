@@ -1,8 +1,12 @@
 using Kvorum.Node;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Startup;
 
 /// <summary>
 /// Renames a member that is started on its data directory with a different --name, as etcd does. The node keeps its id,

@@ -1,6 +1,7 @@
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Startup;
 
 /// <summary>
 /// Fits the log's segments to a small volume. The log frees only whole segments, and never its newest, so a volume that

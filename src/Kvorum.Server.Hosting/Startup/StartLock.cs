@@ -1,6 +1,6 @@
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Hosting.Startup;
 
 /// <summary>
 /// Holds the lock on the data directory while the server is starting, until ownership of the lock passes to the node.

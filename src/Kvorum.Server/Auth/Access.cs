@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>
 /// Who may call a route or method while authentication is on. Key permissions are checked separately, for each

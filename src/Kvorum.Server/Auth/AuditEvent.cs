@@ -3,8 +3,9 @@ using System.Net;
 using System.Text.Json;
 using System.Text.Unicode;
 using Kvorum.Kv;
+using Kvorum.Server.Documents;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>One line of the audit log. It never contains values, passwords, hashes or tokens.</summary>
 /// <param name="Target">The user or member that the action concerns.</param>

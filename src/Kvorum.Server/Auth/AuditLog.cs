@@ -1,10 +1,12 @@
 using System.Buffers;
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Input;
+using Kvorum.Server.Jobs;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>
 /// Appends JSON lines to a file in the background. A change reserves buffer space before it is proposed, so its line is

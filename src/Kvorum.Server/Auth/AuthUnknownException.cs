@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 internal sealed class AuthUnknownException() : KvorumException(
     "The node has not caught up with a leader since it started, so it cannot check credentials or serve keys. Start a "

@@ -1,7 +1,7 @@
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 internal enum Refusal
 {

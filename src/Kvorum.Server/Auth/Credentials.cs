@@ -1,8 +1,9 @@
 using System.Text;
+using Kvorum.Server.Security;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>
 /// The credentials of a request. This is not a record, because a record's ToString would reveal the secret.

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>
 /// Runs password hashing outside the thread pool, on a quarter of the cores. Each client address is assigned to one of

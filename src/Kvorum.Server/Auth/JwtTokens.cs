@@ -6,10 +6,12 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Kvorum.Kv;
 using Kvorum.Protocol.Units;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>JSON Web Tokens with etcd's settings and claims.</summary>
 internal sealed partial class JwtTokens(

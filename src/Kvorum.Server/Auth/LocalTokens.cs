@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>
 /// Issues authentication tokens without replicating them, so that users can log in while there is no quorum. Such a

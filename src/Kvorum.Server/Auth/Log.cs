@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 internal static partial class Log
 {

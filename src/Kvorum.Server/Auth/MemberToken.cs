@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>
 /// Adds a token that authenticates this node's requests to other members. The token is derived from a replicated

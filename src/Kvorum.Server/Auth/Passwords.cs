@@ -3,10 +3,13 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
+using Kvorum.Server.Input;
+using Kvorum.Server.Load;
+using Kvorum.Server.Security;
 using Microsoft.Extensions.Logging;
 using Bcrypt = BCrypt.Net.BCrypt;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>Hashes and verifies passwords, remembers correct ones, and slows down guessing.</summary>
 internal sealed partial class Passwords(int cost, ILogger logger, TimeProvider time)

@@ -1,6 +1,6 @@
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>An authenticated caller, shared by the requests that present the same token. Thread-safe.</summary>
 /// <param name="digest">The digest of a simple token; 0 for other credentials.</param>

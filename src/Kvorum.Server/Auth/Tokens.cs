@@ -3,8 +3,9 @@ using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Auth;
 
 /// <summary>
 /// Issues and verifies authentication tokens. For simple (non-JWT) tokens, a digest is stored in the replicated state,

@@ -1,7 +1,10 @@
 using Kvorum.Node;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Cluster;
 
 /// <summary>Keeps the membership's entry for this node in line with the node's name and URLs.</summary>
 /// <param name="tls">The credentials for requests to peer ports.</param>

@@ -1,8 +1,13 @@
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Cluster;
 
 /// <summary>
 /// Implements --auto-join: looks for a running cluster at the initial cluster's peer URLs, and checks this node's

@@ -1,4 +1,9 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Cluster;
 
 /// <summary>The response of the node at a URL of --initial-cluster.</summary>
 /// <param name="Listed">The entry of --initial-cluster that was asked.</param>

@@ -1,4 +1,8 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Cluster;
 
 /// <summary>
 /// Builds the findings with which a node reports a second cluster, a node of another cluster, or a running copy of

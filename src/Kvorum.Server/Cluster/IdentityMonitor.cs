@@ -1,7 +1,14 @@
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Cluster;
 
 /// <summary>
 /// Detects split clusters and duplicate members while the node runs, by applying <see cref="IdentityRule"/>. It probes

@@ -1,4 +1,10 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Cluster;
 
 /// <summary>Queries other nodes at their peer URLs, to collect the input for <see cref="IdentityRule"/>.</summary>
 internal static class IdentityProbe

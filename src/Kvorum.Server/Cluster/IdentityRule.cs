@@ -1,4 +1,8 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Cluster;
 
 internal enum IdentityPhase
 {

@@ -1,6 +1,9 @@
 using System.Globalization;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Cluster;
 
 /// <summary>
 /// Routes HTTP requests to other members. A request whose URL came from <see cref="MemberDirectory.MemberUrlOf"/> goes

@@ -1,8 +1,11 @@
 using System.Net.Sockets;
 using System.Text.Json;
 using Kvorum.Protocol.Sockets;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Cluster;
 
 /// <summary>
 /// Creates HTTP clients for requests to other members, and builds error messages for failed requests.

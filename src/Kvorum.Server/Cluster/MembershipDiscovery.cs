@@ -1,7 +1,12 @@
 using System.Text.Json.Nodes;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Cluster;
 
 /// <summary>
 /// Reads the membership from the configured peer URLs, to learn the cluster's id and this node's id. It is used by a

@@ -1,7 +1,9 @@
 using Kvorum.Node;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Cluster;
 
 /// <summary>Runs the periodic checks of this node's membership on one timer, until the node is removed.</summary>
 internal sealed class MembershipMonitor(

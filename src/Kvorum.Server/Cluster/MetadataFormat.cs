@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Cluster;
 
 /// <summary>Raises the format in <c>member.json</c> to the cluster version that the directory requires.</summary>
 internal sealed class MetadataFormat(string dataPath)

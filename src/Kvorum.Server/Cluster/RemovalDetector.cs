@@ -1,7 +1,9 @@
 using Kvorum.Node;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Cluster;
 
 /// <summary>Detects that this node is no longer a member, from its log or from its peers' refusals.</summary>
 internal sealed class RemovalDetector(

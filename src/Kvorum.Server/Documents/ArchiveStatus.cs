@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>The state of archiving on one node, as reported in its status.</summary>
 /// <param name="IsWriting">

@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>A node's scheduled backups, as its status reports them.</summary>
 /// <param name="File">The name of the last good backup; null, like its age, while there is none.</param>

@@ -1,7 +1,8 @@
 using System.Text.Json.Serialization;
+using Kvorum.Server.Input;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>The response of <c>/v1/leader</c>.</summary>
 /// <param name="Preferred">A connected voter whose priority is higher than the leader's.</param>

@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>The severity of a finding, from worst to mildest.</summary>
 internal enum Severity

@@ -1,6 +1,6 @@
 using System.Text.Unicode;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 // The response documents of /v1/locks and /v1/queues. Every field name is a single word, so it is the same in camelCase
 // and snake_case, and the command-line tool can print the documents unchanged.

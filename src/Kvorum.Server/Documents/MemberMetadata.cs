@@ -2,8 +2,10 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>
 /// The file member.json in the data directory (docs/internals/formats.md), which records the node's identity and how it

@@ -2,7 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <param name="Kind">"voter", "joining", "learner" or "leaving".</param>
 /// <param name="LeaderPriority">Null when the responding node does not know it.</param>

@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>A node's Redis mirror: the <c>mirror</c> field of its status.</summary>
 /// <param name="State">"following" in normal operation.</param>

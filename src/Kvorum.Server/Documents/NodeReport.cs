@@ -1,8 +1,10 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>The response of <c>GET /</c>.</summary>
 internal sealed record StatusDocument(NodeReport Status, [property: JsonPropertyOrder(-1)] bool Ok = true);

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>
 /// Something that an operator may want to change, although nothing is wrong. Unlike a <see cref="Finding"/>, it affects

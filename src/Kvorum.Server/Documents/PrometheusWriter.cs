@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>Writes the Prometheus text format, version 0.0.4, straight into a response's buffer.</summary>
 internal sealed class PrometheusWriter(IBufferWriter<byte> output)

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>The names under which a quota's limits appear in requests, responses, metrics and the audit log.</summary>
 internal static class QuotaLimits

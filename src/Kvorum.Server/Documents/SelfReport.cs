@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>
 /// A forecast of when a resource will run out, assuming that its use keeps growing as it did during the last

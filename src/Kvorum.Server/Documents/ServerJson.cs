@@ -3,7 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>Reads and writes the server's JSON documents with source-generated code, without reflection.</summary>
 /// <remarks>

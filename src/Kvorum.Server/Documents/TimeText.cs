@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Documents;
 
 /// <summary>Formats durations for display, rounded down to one unit.</summary>
 internal static class TimeText

@@ -1,7 +1,12 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Features;
 
 /// <summary>What a feature that is switched on adds to its server. Thread-safe.</summary>
 internal interface IFeature

@@ -1,7 +1,10 @@
 using Kvorum.Node;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Features;
 
 /// <summary>
 /// The fault-injection lab. Unlike other features, it exists before the node, because it replaces the node's disk,

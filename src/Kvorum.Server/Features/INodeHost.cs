@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Features;
 
 /// <summary>
 /// The operations with which the fault-injection lab stops a node and reopens it from its data directory.

@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Diagnoses ways to bypass authentication, and nodes that accept certificates which others reject.</summary>
 internal static class AuthFindings

@@ -1,7 +1,9 @@
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Protocol.Tls;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Security;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>Reports certificates that have expired or soon will.</summary>
 internal static class CertificateExpiry

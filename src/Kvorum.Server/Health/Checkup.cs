@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>The result of probing one node.</summary>
 /// <param name="Syncs">The node's log sync times; null if unavailable.</param>

@@ -1,6 +1,6 @@
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>The file system that holds the node's data.</summary>
 internal static class DataDisk

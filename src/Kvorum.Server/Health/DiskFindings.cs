@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Diagnoses storage problems: alarms, full disks and slow syncs.</summary>
 internal static class DiskFindings

@@ -1,8 +1,10 @@
 using System.Globalization;
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>
 /// Withdraws a member whose state differs from a majority's, until a majority confirms its state again. The member

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>
 /// Advice for a user who pointed a CLI command at the HTTP port of an application that embeds a node. That port serves

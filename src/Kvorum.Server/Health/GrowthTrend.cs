@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Forecasts when a resource will be exhausted, from samples of its usage. Not thread-safe.</summary>
 /// <remarks>

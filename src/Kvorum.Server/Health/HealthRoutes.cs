@@ -1,7 +1,9 @@
 using System.Text;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>
 /// Serves /health in etcd's JSON format, and /livez and /readyz as text, with one line per check for ?verbose.

@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>
 /// Warns about uncompacted history before it fills the quota, and about nodes whose compaction settings differ.

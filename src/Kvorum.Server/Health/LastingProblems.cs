@@ -1,6 +1,8 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Load;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>
 /// Finds problems that persisted over a node's last few seconds. A normal election is too short to be reported.

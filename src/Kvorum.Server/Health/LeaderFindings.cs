@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Detects nodes that have the same cluster id, but lead separate clusters.</summary>
 internal static class LeaderFindings

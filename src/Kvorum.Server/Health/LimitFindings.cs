@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>
 /// Diagnoses operating system limits that a node is about to reach, and the loss of its directory. Only the node itself

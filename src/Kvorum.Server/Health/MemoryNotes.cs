@@ -1,6 +1,9 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>The notes for a node whose size does not match the memory limit of its cgroups. Thread-safe.</summary>
 internal sealed class MemoryNotes(ServerOptions options, TimeProvider time)

@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Diagnoses Redis mirrors that are stalled, lag, or differ from their node.</summary>
 internal static class MirrorFindings

@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Diagnoses nodes that respond but are stopped, not voting, not ready, lagging or divergent.</summary>
 internal static class NodeFindings

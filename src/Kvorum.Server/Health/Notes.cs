@@ -1,4 +1,8 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>The rules that give a <see cref="Note"/>.</summary>
 internal static class Notes

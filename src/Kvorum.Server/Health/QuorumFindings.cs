@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Diagnoses the quorum: missing voters, the lack of a leader, and broken links.</summary>
 internal static class QuorumFindings

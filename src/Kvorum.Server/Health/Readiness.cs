@@ -1,7 +1,10 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>The result of one liveness or readiness check.</summary>
 /// <param name="Failure">Why the check failed; null if it passed.</param>

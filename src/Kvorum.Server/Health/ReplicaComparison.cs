@@ -1,4 +1,8 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Fetches the other members' status once a minute, and compares the state hashes.</summary>
 internal sealed class ReplicaComparison(ServerContext context, StatusSources sources)

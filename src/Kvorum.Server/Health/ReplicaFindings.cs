@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Finds replicas with different state hashes at the same log index, which lag cannot explain.</summary>
 internal static class ReplicaFindings

@@ -1,6 +1,8 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>A node's state and counters at one moment.</summary>
 /// <param name="Failures">Writes and linearizable reads that have failed so far, despite a fair timeout.</param>

@@ -1,7 +1,12 @@
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Status;
 using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>
 /// Diagnoses this node once a second and logs what changes. The status, the metrics and the health checks show the same

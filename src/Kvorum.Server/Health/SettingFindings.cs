@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>
 /// Diagnoses risky configurations: high latency, clock skew, mixed versions, plaintext, and an even number of voters.

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>Formats byte counts for display.</summary>
 internal static class SizeText

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Health;
 
 /// <summary>How long a node's log syncs took, as counted in its metrics.</summary>
 /// <param name="Buckets">

@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+
+namespace Kvorum.Server.Health;
 
 /// <summary>Diagnoses unfinished upgrades, and builds that are too old for their cluster.</summary>
 internal static class UpgradeFindings

@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>Distinguishes a request that either side has aborted from a failure of the server.</summary>
 internal static class ClientAbort

@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>
 /// Converts text that a user chose to printable ASCII. Kestrel fails a response with anything else in a header.

@@ -1,8 +1,9 @@
 using System.Buffers.Text;
 using System.Text.Json;
+using Kvorum.Server.Input;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>Parses JSON request bodies strictly. Each error says what was expected.</summary>
 internal static class JsonInput

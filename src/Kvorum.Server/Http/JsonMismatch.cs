@@ -1,6 +1,6 @@
 using System.Text.Json;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>A JSON value that is not what its reader expected.</summary>
 /// <param name="Value">Valid only until its document is disposed.</param>

@@ -1,6 +1,7 @@
+using Kvorum.Server.Documents;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>Sends JSON responses, serialized by <see cref="ServerJson"/>.</summary>
 internal static class JsonResponse

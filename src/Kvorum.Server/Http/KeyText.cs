@@ -4,7 +4,7 @@ using System.Text.Json;
 using System.Text.Unicode;
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>Decodes keys in URL paths, and encodes keys and values in JSON.</summary>
 internal static class KeyText

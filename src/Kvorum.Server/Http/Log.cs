@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>Log lines of the HTTP interface; ids 2500 to 2999, never reused.</summary>
 internal static partial class Log

@@ -1,6 +1,8 @@
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>
 /// The origins at which other members serve the dashboard. A page from one member may fail over to another.

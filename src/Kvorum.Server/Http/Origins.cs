@@ -1,10 +1,12 @@
 using System.Collections.Frozen;
 using System.Net;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Primitives;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>
 /// Protects the client port from untrusted web pages. Any page can make a browser send requests to this port, and some

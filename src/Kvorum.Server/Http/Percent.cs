@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>
 /// Percent-decoding to bytes (RFC 3986 §2.1). It decodes exactly once, and rejects malformed escapes.

@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Http;
 
 /// <summary>What is known about the effect of a refused or failed request.</summary>
 internal enum Outcome

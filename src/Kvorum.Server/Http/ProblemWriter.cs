@@ -1,8 +1,12 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>Writes failures as problem details (RFC 9457).</summary>
 internal static class ProblemWriter

@@ -2,8 +2,9 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>The query parameters a route may allow.</summary>
 [Flags]

@@ -2,11 +2,12 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Security.Cryptography;
 using Kvorum.Kv;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Primitives;
 using Microsoft.Net.Http.Headers;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>Parses the Accept, conditional and Idempotency-Key request headers.</summary>
 internal static class RequestHeaders

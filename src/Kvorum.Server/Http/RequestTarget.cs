@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Unicode;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 /// <summary>
 /// The raw target from the request line. ASP.NET Core's path is percent-decoded and has its <c>..</c> segments

@@ -1,6 +1,7 @@
+using Kvorum.Server.Auth;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Http;
 
 internal delegate Task RestHandler(HttpContext http, RequestTarget target);
 

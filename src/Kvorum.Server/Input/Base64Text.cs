@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Input;
 
 /// <summary>Prepares base64 that users supply for .NET's decoder.</summary>
 internal static class Base64Text

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Input;
 
 /// <summary>
 /// Serializes an id as a string of 16 hexadecimal digits, because most JSON parsers lose precision on 64-bit numbers.

@@ -1,6 +1,6 @@
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Input;
 
 /// <summary>Resolves symbolic links in paths.</summary>
 internal static class RealPath

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Input;
 
 /// <summary>
 /// Reads text files as editors and PowerShell save them: in UTF-8, or in the encoding that a byte order mark indicates.

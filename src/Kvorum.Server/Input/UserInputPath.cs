@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Input;
 
 /// <summary>
 /// Cleans up and checks user-supplied paths for which no shell has removed quotes or expanded "~". Almost any text is a

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Input;
 
 /// <summary>
 /// Cleans and quotes text that users supply. Environment files, unit files and manifests are not read by a shell, so

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Jobs;
 
 /// <summary>The server's background jobs. The names appear in the log.</summary>
 internal enum Job

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Jobs;
 
 /// <summary>
 /// Runs the server's background jobs and timers. If a job throws, this class logs the exception and restarts the job.

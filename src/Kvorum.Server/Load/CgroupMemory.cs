@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// The lowest memory limits of this process's cgroup and its parents; <see cref="long.MaxValue"/> for none. The runtime

@@ -1,6 +1,6 @@
 using System.Net;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>Identifies unauthenticated clients by their address.</summary>
 internal static class ClientSource

@@ -1,11 +1,12 @@
 using System.Runtime.InteropServices;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// Keeps Kestrel's client connections and their buffers within the memory budget and the open-file limit. It also

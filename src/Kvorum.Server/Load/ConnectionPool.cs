@@ -1,7 +1,8 @@
 using System.Net;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// Decides which client connections stay open when there is not enough capacity for all. Thread-safe.

@@ -1,7 +1,8 @@
 using System.Runtime.InteropServices;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// Limits the number of connections, so that they leave enough file descriptors for the rest of the process.

@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>A response needs more memory than the node allows for one request, even when the node is idle.</summary>
 internal sealed class ExceedsBudgetException(long bytesMax) : KvorumException(

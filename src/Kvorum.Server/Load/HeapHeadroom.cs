@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// Forces garbage collections during a burst of allocations, so that part of the heap limit (the headroom) stays

@@ -1,6 +1,7 @@
 using System.Runtime;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// A safety net that compares the memory budget with the real size of the heap. The budget does not track all memory,

@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// The memory that all clients of a node share, divided into two <see cref="Pool"/>s. Memory is reserved here before it

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>The estimated sizes, in bytes, that the memory budget charges for objects.</summary>
 internal static class MemoryCosts

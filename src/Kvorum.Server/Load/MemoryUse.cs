@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>The two pools of the <see cref="MemoryBudget"/>.</summary>
 internal enum Pool
@@ -60,5 +60,5 @@ internal enum MemoryUse
 internal static class MemoryUses
 {
     public static Pool Pool(this MemoryUse use) =>
-        use <= MemoryUse.Streams ? Server.Pool.Connections : Server.Pool.Requests;
+        use <= MemoryUse.Streams ? Load.Pool.Connections : Load.Pool.Requests;
 }

@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Connections;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// A client connection and its owner, the user who last authenticated on it. The lock of the

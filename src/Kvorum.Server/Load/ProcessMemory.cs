@@ -1,6 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// Keeps the runtime's heap limit at three quarters of the lowest limit of the process's cgroups, as the runtime does

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>The priority of a user (<see cref="Tenant"/>) when a pool of the memory budget is full.</summary>
 internal enum Rank

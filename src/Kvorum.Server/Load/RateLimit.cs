@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>A token bucket whose capacity is one second's worth of tokens. Thread-safe and lock-free.</summary>
 /// <remarks>

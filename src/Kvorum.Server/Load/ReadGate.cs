@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// Passes the input of many connections to the web server in limited batches, called turns, in order of arrival.

@@ -1,8 +1,9 @@
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>Tracks one request's reservations in the memory budget, and releases them when the request ends.</summary>
 /// <param name="timeout">The client's timeout. A wait for memory may use three quarters of it.</param>

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// The memory reserved for one request's body or response. The sizes passed to its methods are totals, not increments.

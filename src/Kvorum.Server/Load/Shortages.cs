@@ -2,7 +2,7 @@ using Kvorum.Kv;
 using Kvorum.Node;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// Counts the requests that had to wait or were refused because a resource was scarce. It keeps totals per resource,

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>The resource usage of one user, as tracked by the <see cref="TenantLedger"/>. Thread-safe.</summary>
 internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time)

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// Tracks each user's requests and resource usage on this node. It has one record for each existing user who has made a

@@ -1,6 +1,7 @@
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>
 /// Aborts a request whose client falls behind <see cref="ServerLimits.TransferBytesPerSecondMin"/> by more than a

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Load;
 
 /// <summary>One user's requests and resources on this node.</summary>
 /// <param name="User">Empty for anonymous callers, and for all callers while authentication is off.</param>

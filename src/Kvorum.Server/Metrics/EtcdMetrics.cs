@@ -1,6 +1,11 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Metrics;
 
 /// <summary>
 /// Writes metrics under the names that etcd's dashboards and tools expect. Those that Kvorum does not measure are

@@ -1,6 +1,8 @@
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Metrics;
 
 /// <summary>Writes the counts and durations of gRPC and JSON gateway calls, under etcd's metric names.</summary>
 internal static class GrpcMetrics

@@ -1,6 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Metrics;
 
 internal static class HealthMetrics
 {

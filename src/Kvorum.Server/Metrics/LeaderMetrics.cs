@@ -1,6 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Metrics;
 
 /// <summary>Writes the leader priority and the counts of automatic leadership transfers.</summary>
 internal static class LeaderMetrics

@@ -1,6 +1,12 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Features;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Status;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Metrics;
 
 /// <summary>
 /// Writes all of a node's Prometheus metrics. Their names are a public interface: add new ones, but never rename any.

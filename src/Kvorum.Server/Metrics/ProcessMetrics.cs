@@ -1,7 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
+using Kvorum.Server.Documents;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Metrics;
 
 /// <summary>Writes process and runtime metrics under their conventional Prometheus names.</summary>
 internal static class ProcessMetrics

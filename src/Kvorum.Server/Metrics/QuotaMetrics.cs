@@ -2,8 +2,10 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Metrics;
 
 /// <summary>
 /// Writes the limits and the usage of quotas. Only root can create quotas, so other clients cannot add time series.

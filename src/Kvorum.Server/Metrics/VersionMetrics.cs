@@ -1,6 +1,8 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Requests;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Metrics;
 
 /// <summary>Writes the cluster version, and the highest version that each member supports.</summary>
 internal static class VersionMetrics

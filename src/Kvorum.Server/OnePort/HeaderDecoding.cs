@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.RegularExpressions;
+using Kvorum.Server.Http;
 
 namespace Kvorum.Server.OnePort;
 

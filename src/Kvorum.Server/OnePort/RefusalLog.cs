@@ -1,3 +1,4 @@
+using Kvorum.Server.Security;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.OnePort;

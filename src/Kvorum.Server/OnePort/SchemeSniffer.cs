@@ -1,3 +1,4 @@
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 
 namespace Kvorum.Server.OnePort;

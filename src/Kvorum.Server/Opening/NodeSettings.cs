@@ -1,7 +1,11 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Opening;
 
 /// <summary>Builds a node's options from the server's options and the member's metadata.</summary>
 internal static class NodeSettings

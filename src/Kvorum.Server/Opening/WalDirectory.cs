@@ -1,9 +1,11 @@
 using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Opening;
 
 /// <summary>
 /// Implements --wal-dir by making wal/ in the data directory a link to wal/ in the given directory. Both directories

@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Connections;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// Wraps an accepted connection in a <c>Stream</c> that allows one write at a time. Disposing the stream aborts the

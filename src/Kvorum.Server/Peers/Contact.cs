@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// The reason why this node probes an address. A probe finds out which node is running at the address.

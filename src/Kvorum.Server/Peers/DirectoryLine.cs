@@ -1,6 +1,7 @@
 using System.Text;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// The handshake line that describes the sender's data directory (docs/internals/formats.md, "Foreign directories").

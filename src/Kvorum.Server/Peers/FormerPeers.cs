@@ -1,4 +1,7 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// Remembers the peers removed since this process started, so that a rejection can name the node and explain why.

@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// A double buffer of outgoing frames for one peer: one half fills while the other is written. Not thread-safe.

@@ -1,7 +1,8 @@
 using System.Buffers;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// Splits a peer's byte stream into frames and passes them to the node. One per connection; not thread-safe.

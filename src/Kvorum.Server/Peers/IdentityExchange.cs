@@ -1,7 +1,9 @@
 using System.Diagnostics;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// Supplies this node's identity for peer handshakes. It also collects rejected handshakes that suggest that this

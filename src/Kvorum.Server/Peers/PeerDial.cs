@@ -2,8 +2,10 @@ using System.IO.Pipelines;
 using System.Net.Security;
 using System.Net.Sockets;
 using Kvorum.Node;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>The peer was reached, but it refused this node or this node refused it.</summary>
 /// <param name="verdict">

@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>Kestrel's handler for connections to the peer port.</summary>
 /// <param name="http">Kestrel's HTTP handling, for connections that ask for it in their handshake.</param>

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>The result of reading a peer's hello and the text that follows it.</summary>
 /// <param name="Error">Null if the hello and its text were intact.</param>

@@ -1,8 +1,10 @@
 using System.IO.Pipelines;
 using System.Net.Sockets;
 using Kvorum.Protocol.Sockets;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>No HTTP connection to a peer port was established, so no request was sent.</summary>
 internal sealed class PeerHttpException(string message, Exception? inner = null) : Exception(message, inner)

@@ -1,8 +1,9 @@
 using System.IO.Pipelines;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>An established connection on which this node receives one peer's frames.</summary>
 internal sealed class PeerIncoming(

@@ -1,9 +1,10 @@
 using System.Net.Sockets;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 // Reverse connections. Normally a node sends on the connection that it opened, but on a reverse connection the node
 // that accepted it sends. This keeps a link up while only one of the two nodes can connect to the other, as when

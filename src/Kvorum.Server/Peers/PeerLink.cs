@@ -2,9 +2,12 @@ using System.IO.Pipelines;
 using System.Net.Sockets;
 using Kvorum.Node;
 using Kvorum.Protocol.Sockets;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>The link to one peer: an outgoing connection that this node dials, and an incoming one.</summary>
 /// <remarks>

@@ -1,9 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>Kestrel's transport for the peer port: accepts <see cref="PeerConnection"/>s.</summary>
 internal sealed class PeerListener(Socket socket) : IConnectionListener

@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>An established connection on which this node sends frames to one peer.</summary>
 /// <remarks>

@@ -1,7 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>Opens a socket to a peer URL.</summary>
 internal static class PeerSocket

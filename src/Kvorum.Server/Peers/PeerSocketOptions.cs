@@ -1,8 +1,9 @@
 using System.Net.Sockets;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>Configures peer sockets: TCP_NODELAY, and two timeouts that detect a half-open connection.</summary>
 internal static class PeerSocketOptions

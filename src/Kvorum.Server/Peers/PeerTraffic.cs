@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>Counts the bytes exchanged with one peer, and the frames that were dropped. Thread-safe.</summary>
 internal sealed class PeerTraffic

@@ -1,9 +1,12 @@
 using Kvorum.Node;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// Exchanges frames with peers over TCP. This node sends on a connection that it dials to each peer, and receives on

@@ -1,4 +1,8 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Peers;
 
 /// <summary>This node's identity, its peers and its credentials, for the peer transport.</summary>
 internal sealed record PeerTransportOptions

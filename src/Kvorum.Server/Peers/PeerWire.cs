@@ -3,9 +3,10 @@ using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// A listener's response to a hello. The numbers go on the wire and are never reused (docs/internals/formats.md).

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// The handshake line that describes the sender's process (docs/internals/formats.md, "Peer connections").

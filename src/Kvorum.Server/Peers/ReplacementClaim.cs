@@ -1,6 +1,8 @@
 using System.Globalization;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// A claim that this node's cluster has replaced the cluster of a node that connects to it. A node that was restored

@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// The handshake line with the sender's current settings that tell clusters apart (docs/internals/formats.md,

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// Records the ids of other clusters that have been seen running at the same time as this node's cluster. Such a

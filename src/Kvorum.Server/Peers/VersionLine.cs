@@ -1,8 +1,9 @@
 using System.Globalization;
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Peers;
 
 /// <summary>
 /// Announces a node's cluster versions in the peer handshake, as an extra line of text after its client URLs. The

@@ -1,6 +1,7 @@
 using Kvorum.Kv;
+using Kvorum.Server.Auth;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// What a caller needs in order to perform an operation: an access level (<c>Rule</c>), and optionally permission to

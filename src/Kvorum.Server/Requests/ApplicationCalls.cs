@@ -1,7 +1,7 @@
 using Kvorum.Node;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// Keeps an application's code off the node's threads and out of its batches of completions. The node completes up to

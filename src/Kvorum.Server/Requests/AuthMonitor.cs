@@ -2,8 +2,9 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Jobs;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// Notifies idle streams when users, roles or tokens change. Changes are detected by polling. The resulting delay is

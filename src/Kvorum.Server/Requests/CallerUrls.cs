@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// Chooses which of a member's advertised URLs to give to a client, based on the URL that the client used.

@@ -1,7 +1,9 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Load;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 // Charges a request to its user, and applies the user's quotas.
 internal partial class ClientRequest

@@ -1,10 +1,14 @@
 using System.Runtime.CompilerServices;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Tracing;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// A network request that the <see cref="RequestGate"/> has admitted. The API handlers (front ends) call the node

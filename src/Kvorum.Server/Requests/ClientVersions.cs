@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>Counts calls by the API version that etcd's Go client announces. Thread-safe without a lock.</summary>
 internal sealed class ClientVersions

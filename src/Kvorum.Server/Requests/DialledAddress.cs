@@ -1,7 +1,7 @@
 using System.Net;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>Tells whether a client has dialled this very member, or an address that may lead to another one.</summary>
 internal static class DialledAddress

@@ -1,6 +1,7 @@
+using Kvorum.Server.Auth;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>Recognizes the request paths of etcd's API.</summary>
 internal static class EtcdPaths

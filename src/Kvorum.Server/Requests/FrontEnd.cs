@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 internal enum FrontEnd
 {

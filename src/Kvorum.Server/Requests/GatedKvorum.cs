@@ -1,7 +1,8 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Tracing;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// Gives code in this process access to the node. Every operation goes through the <see cref="RequestGate"/>.

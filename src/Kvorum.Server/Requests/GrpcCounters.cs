@@ -1,6 +1,6 @@
 using Kvorum.Protocol.Grpc;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// The counters of every gRPC method. Each method's handler looks up its counters once, not on every call. Thread-safe.

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// A request's remaining time and cancellation token. Reading <c>Cancel</c> may allocate a token source, so read it

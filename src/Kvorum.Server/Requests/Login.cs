@@ -1,6 +1,7 @@
 using Kvorum.Kv;
+using Kvorum.Server.Auth;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>Exchanges a caller's password for a token, and revokes the token.</summary>
 internal sealed class Login(RequestGate gate, RequestAuthorizer caller, IRequestDeadline deadline)

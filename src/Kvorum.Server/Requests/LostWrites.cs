@@ -1,7 +1,7 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// Detects that large writes sent through this follower get no response although the leader has not changed. This

@@ -1,9 +1,10 @@
 using System.Net;
 using System.Security.Cryptography;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>The names and addresses of the members, as this node knows them. Thread-safe.</summary>
 /// <param name="clientUrlsOf">Returns the client URLs that a peer sent in its last handshake.</param>

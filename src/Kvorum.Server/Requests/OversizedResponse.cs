@@ -1,6 +1,6 @@
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>Error texts, shared by all APIs, for a request whose response or effect is too large.</summary>
 internal static class OversizedResponse

@@ -1,6 +1,7 @@
 using Kvorum.Kv;
+using Kvorum.Server.Auth;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>Writes the audit events of one request.</summary>
 /// <remarks>

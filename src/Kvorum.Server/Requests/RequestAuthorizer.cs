@@ -1,8 +1,9 @@
 using System.Net;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// Authenticates and authorizes one request. Reads are checked here, both before and after they run. Writes get a

@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// Counts responses by route class and HTTP status. The sets of classes and statuses are fixed, so clients cannot

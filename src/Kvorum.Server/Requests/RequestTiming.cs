@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// A request's deadline and the durations of its phases. It is a mutable struct to save an allocation, so never copy

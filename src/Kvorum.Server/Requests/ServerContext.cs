@@ -1,6 +1,9 @@
 using Kvorum.Node;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// The components of a server that its features share. A feature that needs only one of them takes that component

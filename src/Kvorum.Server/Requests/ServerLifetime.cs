@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>When the server started, and the signals that end its streams.</summary>
 internal sealed class ServerLifetime : IDisposable

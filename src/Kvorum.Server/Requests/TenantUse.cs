@@ -1,6 +1,8 @@
 using Kvorum.Kv;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Load;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>A user's leases and sessions in the cluster, and its load on this node.</summary>
 internal sealed record TenantUse(string User, long LeaseCount = 0, long SessionCount = 0, UserLoad? Load = null)

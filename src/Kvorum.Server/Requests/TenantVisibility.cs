@@ -1,6 +1,6 @@
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>
 /// Decides which keys, quotas and usage a caller may see, based on its permissions when this object was created.

@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Requests;
 
 /// <summary>Why a member serves no data, although it keeps voting, replicating and showing its status.</summary>
 internal enum Withdrawal

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Protocol.Tls;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>Validates the remote certificate of one TLS handshake, and records the reason for a rejection.</summary>
 /// <remarks>

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>
 /// A connection feature that identifies a caller in this process. Only the in-memory listener sets it, so a network

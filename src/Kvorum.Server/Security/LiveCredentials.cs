@@ -1,9 +1,10 @@
 using System.Collections.Concurrent;
 using System.Net.Security;
 using Kvorum.Protocol.Tls;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>The TLS credentials of one port, reloaded when their files change.</summary>
 /// <remarks>

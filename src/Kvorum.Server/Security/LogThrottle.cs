@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Security;
 
 /// <summary>
 /// Suppresses repeated log messages: each reason is logged at most once in 30 s. Remote parties control part of the

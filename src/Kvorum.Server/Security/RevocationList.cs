@@ -3,8 +3,9 @@ using System.Numerics;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>Identifies a certificate. A serial number is unique only per issuer (RFC 5280 §4.1.2.2).</summary>
 internal readonly record struct IssuerAndSerial(string Issuer, BigInteger Serial)

@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>
 /// Implements --auto-tls and --peer-auto-tls with a self-signed certificate, stored in the data directory at the same

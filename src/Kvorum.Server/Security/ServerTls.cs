@@ -1,6 +1,7 @@
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>Holds the TLS credentials of a node's client port and peer port while the node runs.</summary>
 internal sealed class ServerTls : IDisposable

@@ -3,8 +3,9 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Client;
 using Kvorum.Protocol.Tls;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>TLS settings for outgoing connections.</summary>
 internal static class TlsClient

@@ -1,8 +1,9 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Protocol.Tls;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>The parsed content of the <see cref="TlsFiles"/> at one point in time.</summary>
 /// <param name="Own">This side's certificate, with its key and intermediates; null if there is none.</param>

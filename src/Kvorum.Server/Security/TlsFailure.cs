@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>Turns the exceptions of a failed TLS handshake into readable reasons.</summary>
 internal static class TlsFailure

@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>The limits and timeouts of TLS.</summary>
 internal static class TlsLimits

@@ -3,12 +3,13 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Protocol.Tls;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>The TLS parameters of one port.</summary>
 /// <param name="Who">Who connects, for the log: "client" or "peer".</param>

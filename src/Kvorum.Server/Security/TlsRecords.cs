@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>
 /// Finds where the complete TLS records in a connection's input end, so that only complete records are passed to

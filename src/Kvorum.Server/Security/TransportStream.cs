@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>Adapts a connection's pipe to a stream, for TLS or an in-process client.</summary>
 /// <param name="turns">

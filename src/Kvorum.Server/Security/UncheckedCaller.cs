@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>
 /// A request feature for a caller of mapped routes whom the application has not authorized. Only Kvorum's

@@ -1,6 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Security;
 
 /// <summary>
 /// A connection feature that holds a client certificate that this node has verified. Only the node's own listener sets

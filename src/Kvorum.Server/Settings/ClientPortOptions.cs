@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>Advanced settings of the listener for client connections.</summary>
 internal sealed record ClientPortOptions

@@ -1,6 +1,7 @@
+using Kvorum.Server.Input;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>
 /// Checks the data directory's path, so that a mistyped path does not start the node with an empty store.

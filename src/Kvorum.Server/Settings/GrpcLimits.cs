@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>The fixed limits of the gRPC layer; the others are <see cref="RequestLimits"/>.</summary>
 internal static class GrpcLimits

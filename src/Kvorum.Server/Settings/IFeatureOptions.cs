@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>The settings of a feature, which <see cref="ServerOptions"/> holds without knowing them.</summary>
 internal interface IFeatureOptions

@@ -1,6 +1,7 @@
+using Kvorum.Server.Input;
 using Kvorum.Storage;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>
 /// Gives a node that is started as etcd the entries member/ and member/wal/, by which etcd's start scripts tell that a

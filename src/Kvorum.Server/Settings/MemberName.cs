@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>
 /// Validates member names. They appear unquoted in file names, member lists and printed commands, so they cannot

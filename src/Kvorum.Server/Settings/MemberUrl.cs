@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>
 /// Compares and formats members' URLs. The formats of <c>Stored</c> and <c>WithPort</c> differ only for the default

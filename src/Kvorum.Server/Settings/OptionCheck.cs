@@ -1,7 +1,8 @@
 using System.Net;
 using System.Security.Authentication;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>
 /// Checks options before anything is opened; each message names the option, what was expected and what was found.

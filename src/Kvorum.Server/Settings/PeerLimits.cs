@@ -1,6 +1,6 @@
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>The limits and timeouts of the peer protocol.</summary>
 internal static class PeerLimits

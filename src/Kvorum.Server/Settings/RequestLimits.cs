@@ -1,6 +1,6 @@
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>
 /// A node's request size limits, derived from its etcd-compatible settings max-request-bytes and max-txn-ops.

@@ -1,6 +1,6 @@
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>The limits of the HTTP API. The limits on request bodies are in <see cref="RequestLimits"/>.</summary>
 internal static class RestLimits

@@ -1,7 +1,7 @@
 using Kvorum.Node;
-using static Kvorum.Server.ScalarSetting;
+using static Kvorum.Server.Settings.ScalarSetting;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>
 /// The table of numeric and boolean settings, grouped as in --help. The command line and the validation both

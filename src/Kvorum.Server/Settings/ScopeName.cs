@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>Validates the value of --cluster-scope, which is one word in a peer handshake.</summary>
 internal static class ScopeName

@@ -1,4 +1,6 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Load;
+
+namespace Kvorum.Server.Settings;
 
 /// <summary>The limits and timeouts of the client port and the server's options.</summary>
 internal static class ServerLimits

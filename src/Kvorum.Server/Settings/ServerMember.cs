@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>A member of the cluster as the server knows it: its name, its id, and where its peers reach it.</summary>
 /// <param name="PeerUrl">Null while it is unknown.</param>

@@ -1,6 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Load;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>The name and peer URL of a member of the initial cluster.</summary>
 internal sealed record ClusterMember(string Name, Uri PeerUrl);

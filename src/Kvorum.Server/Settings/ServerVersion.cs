@@ -1,6 +1,6 @@
 using System.Reflection;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>The version this server reports.</summary>
 internal static class ServerVersion

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Kvorum.Protocol.Tls;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>Detects that the peer port accepts clients' certificates, which is a way around authentication.</summary>
 internal static class SharedAuthority

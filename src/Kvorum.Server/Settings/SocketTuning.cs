@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>
 /// Sets optional socket options. Support varies by platform, so each is tried separately and failures are ignored.

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>The URL schemes of etcd: http and https over TCP, unix and unixs over a Unix socket.</summary>
 internal static class SocketUrl

@@ -1,6 +1,6 @@
 using Kvorum.Kv;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>A storage engine to use instead of the memory engine.</summary>
 /// <param name="Name">The name shown in the node's status.</param>

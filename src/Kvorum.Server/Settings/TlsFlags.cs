@@ -1,4 +1,4 @@
-namespace Kvorum.Server;
+namespace Kvorum.Server.Settings;
 
 /// <summary>
 /// The flag names of the <see cref="TlsFiles"/> settings, for messages; empty for a setting without a flag.

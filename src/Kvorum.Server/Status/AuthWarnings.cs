@@ -1,4 +1,8 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Features;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
+
+namespace Kvorum.Server.Status;
 
 /// <summary>
 /// Builds the status field that warns of ways to bypass or weaken authentication. The field is absent while

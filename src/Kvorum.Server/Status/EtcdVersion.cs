@@ -1,6 +1,7 @@
+using Kvorum.Server.Http;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Status;
 
 /// <summary>The etcd version that Kvorum reports. Clients enable features based on it.</summary>
 internal static class EtcdVersion

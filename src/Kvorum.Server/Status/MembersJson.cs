@@ -1,7 +1,11 @@
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Status;
 
 /// <summary>A request's description of a member to add.</summary>
 internal sealed record NewMemberSpec(string Name, string PeerUrl, IReadOnlyList<string> ClientUrls, bool StaysLearner)

@@ -1,8 +1,10 @@
 using System.Globalization;
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Status;
 
 /// <summary>
 /// Formats the status as a Python dictionary literal with keys in a fixed order, for scripts that parse

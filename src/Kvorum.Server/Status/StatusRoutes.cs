@@ -1,9 +1,14 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Http;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Status;
 
 /// <summary>Serves the node's status: <c>GET /</c> as JSON, and <c>GET /admin/status</c> as text.</summary>
 internal sealed class StatusRoutes(ServerContext context, StatusSources sources, Func<SelfReport> selfCheck)

@@ -1,4 +1,8 @@
-namespace Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Features;
+using Kvorum.Server.Peers;
+
+namespace Kvorum.Server.Status;
 
 /// <summary>
 /// Supplies the status and the metrics with data from components outside the node, such as the transport and backups.

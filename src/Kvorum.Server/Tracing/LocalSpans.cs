@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Tracing;
 
 /// <summary>Creates the span of a call to an embedded node, following OpenTelemetry's database conventions.</summary>
 internal static class LocalSpans

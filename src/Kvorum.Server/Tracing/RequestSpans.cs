@@ -4,7 +4,7 @@ using System.Text.Json;
 using Kvorum.Protocol.Grpc;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Tracing;
 
 /// <summary>
 /// Creates the span of a network request, following OpenTelemetry's conventions for gRPC and HTTP servers.

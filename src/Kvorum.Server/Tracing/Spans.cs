@@ -1,7 +1,8 @@
 using System.Diagnostics;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Tracing;
 
 /// <summary>
 /// The source of a node's spans. They hold no keys, values, credentials or error messages, only fixed names and

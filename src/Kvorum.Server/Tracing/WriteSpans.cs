@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Kvorum.Kv;
 using Kvorum.Node;
 
-namespace Kvorum.Server;
+namespace Kvorum.Server.Tracing;
 
 /// <summary>
 /// Creates a span for each stage of one write, as children of the current span. The spans are created afterwards from

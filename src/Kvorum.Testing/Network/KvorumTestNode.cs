@@ -1,6 +1,8 @@
 using Kvorum.Client;
 using Kvorum.Node;
 using Kvorum.Server;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Requests;
 
 namespace Kvorum.Testing;
 

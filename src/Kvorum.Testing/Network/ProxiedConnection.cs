@@ -4,7 +4,8 @@ using System.Net;
 using System.Net.Sockets;
 using System.Threading.Channels;
 using Kvorum.Node;
-using Kvorum.Server;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Testing;
 

@@ -1,7 +1,9 @@
 using System.Globalization;
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Backup.Scheduled;
 
 namespace Kvorum.Commands.Tests.Archive;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
 
 namespace Kvorum.Commands.Tests.Archive;
 

@@ -1,7 +1,11 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using Kvorum.Commands.Archive;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Api.Rest;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Documents;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests.Archive;
@@ -62,7 +66,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         {
             var early = await Assert.ThrowsAsync<IOException>(() => _node.StartAsync(options));
             Assert.Contains("incomplete restore", early.Message);
-            Server.EtcdImport.Run(options, export.FilePath, new(), export.Target);
+            EtcdImport.Run(options, export.FilePath, new(), export.Target);
         }
 
         await _node.StartAsync(options);
@@ -79,7 +83,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
     [InlineData(0ul, 5_000, 9_000, false)] // The node joined with an empty log.
     [InlineData(7ul, 5_000, 4_000, false)] // The node started later.
     public void Only_a_revision_that_was_applied_on_time_is_dated(ulong index, long from, long time, bool isDated) =>
-        Assert.Equal(isDated, Server.Rest.RevisionRoute.IsDated(new(index, 1, 5, 0, from, 5_000, 0), time));
+        Assert.Equal(isDated, RevisionRoute.IsDated(new(index, 1, 5, 0, from, 5_000, 0), time));
 
     [Theory]
     [InlineData(4_500, 5_400, 2ul, 8L)] // The leader merged the times of writes on both sides.
@@ -90,7 +94,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
     public void A_later_revision_is_named_if_it_may_be_from_before_the_time(
         long from, long until, ulong? ledTerm, long? latest) => Assert.Equal(
         latest,
-        Server.Rest.RevisionRoute.LatestAt(
+        RevisionRoute.LatestAt(
             5_000, new(7, 2, 5, 0, 4_000, 4_000, 0), [new(10, 2, 8, 0, from, until, 0)], ledTerm));
 
     [Fact]
@@ -117,8 +121,8 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
             Assert.Equal(400, (int)refused.StatusCode);
         }
 
-        async Task<Server.RevisionTime> AskAsync(string query) =>
-            Commands.Client.NodeResponse.Read<Server.RevisionTime>(
+        async Task<RevisionTime> AskAsync(string query) =>
+            Commands.Client.NodeResponse.Read<RevisionTime>(
                 await http.GetByteArrayAsync(new Uri($"/v1/revision?{query}", UriKind.Relative), Cancel));
     }
 

@@ -1,8 +1,11 @@
 using Kvorum.Cli;
 using Kvorum.Client;
 using Kvorum.Commands.Archive;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests.Archive;

@@ -1,7 +1,8 @@
 using System.Security.Cryptography;
-using Kvorum.Commands.Archive;
-using Kvorum.Server.Archive;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
 using Microsoft.Extensions.Logging.Abstractions;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 

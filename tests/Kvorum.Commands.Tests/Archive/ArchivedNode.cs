@@ -2,8 +2,11 @@ using System.Text;
 using Kvorum.Client;
 using Kvorum.Commands.Archive;
 using Kvorum.Kv;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Commands.Tests.Archive;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Kvorum.Commands.Archive;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests.Archive;

@@ -1,6 +1,5 @@
-using Kvorum.Commands.Archive;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
 
 namespace Kvorum.Commands.Tests.Archive;
 

@@ -1,5 +1,4 @@
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
 using Microsoft.Extensions.Logging.Abstractions;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 

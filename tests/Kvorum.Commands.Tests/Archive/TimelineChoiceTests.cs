@@ -1,6 +1,7 @@
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Undo;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests.Archive;

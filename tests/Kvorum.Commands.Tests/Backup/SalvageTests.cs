@@ -3,7 +3,10 @@ using System.Text;
 using Kvorum.Commands.Backup;
 using Kvorum.Commands.Serve;
 using Kvorum.Commands.Tests.Archive;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Settings;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests.Backup;

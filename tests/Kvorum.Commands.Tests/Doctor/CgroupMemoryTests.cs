@@ -1,4 +1,5 @@
-using Kvorum.Server;
+using Kvorum.Server.Health;
+using Kvorum.Server.Load;
 
 namespace Kvorum.Commands.Tests.Doctor;
 

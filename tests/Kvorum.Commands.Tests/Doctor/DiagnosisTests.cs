@@ -1,4 +1,6 @@
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting.Doctor;
 
 namespace Kvorum.Commands.Tests.Doctor;
 

@@ -1,4 +1,7 @@
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting.Doctor;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Tests.Doctor;
 

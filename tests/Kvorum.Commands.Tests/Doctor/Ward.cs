@@ -1,4 +1,5 @@
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
 
 namespace Kvorum.Commands.Tests.Doctor;
 

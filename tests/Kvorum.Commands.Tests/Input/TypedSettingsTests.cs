@@ -3,6 +3,8 @@ using Kvorum.Commands.Serve;
 using Kvorum.Commands.Shell;
 using Kvorum.Commands.Up;
 using Kvorum.Server;
+using Kvorum.Server.Hosting.Embedding;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Commands.Tests.Input;
 

@@ -1,5 +1,7 @@
 using System.Text.RegularExpressions;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Load;
 using static Kvorum.Commands.Tests.Manual.PageNumbers;
 
 namespace Kvorum.Commands.Tests.Manual;

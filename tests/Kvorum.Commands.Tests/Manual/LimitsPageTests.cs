@@ -1,8 +1,9 @@
 using System.Text.RegularExpressions;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server;
+using Kvorum.Server.Load;
 using Kvorum.Server.OnePort;
+using Kvorum.Server.Settings;
 using static Kvorum.Commands.Tests.Manual.PageNumbers;
 
 namespace Kvorum.Commands.Tests.Manual;

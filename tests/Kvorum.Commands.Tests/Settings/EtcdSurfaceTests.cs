@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Commands.Tests.Settings;

@@ -1,5 +1,7 @@
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Lab;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Tests.Settings;

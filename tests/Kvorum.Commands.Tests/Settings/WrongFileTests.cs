@@ -1,4 +1,5 @@
 using Kvorum.Commands.Serve;
+using Kvorum.Server.Input;
 
 namespace Kvorum.Commands.Tests.Settings;
 
@@ -47,7 +48,7 @@ public sealed class WrongFileTests : IDisposable
     {
         var text = $"a{string.Concat(Enumerable.Repeat("😀", 100))}b";
 
-        Assert.Equal("a😀[196 characters omitted]😀b", Server.UserInputText.Shorten(text, 16));
+        Assert.Equal("a😀[196 characters omitted]😀b", UserInputText.Shorten(text, 16));
     }
 
     private static string Repeat(string line) =>

@@ -1,8 +1,8 @@
 using Kvorum.Client;
-using Kvorum.Commands.Archive;
 using Kvorum.Commands.Tests.Archive;
 using Kvorum.Commands.Undo;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
 using static Kvorum.Commands.Tests.Archive.ArchivedNode;
 
 namespace Kvorum.Commands.Tests.Undo;

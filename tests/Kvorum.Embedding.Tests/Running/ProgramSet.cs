@@ -2,6 +2,7 @@ using Kvorum.Client;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Server;
+using Kvorum.Server.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;

@@ -3,7 +3,8 @@ using System.Text;
 using Kvorum.Commands;
 using Kvorum.Commands.Archive;
 using Kvorum.Node;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
 
 namespace Kvorum.Fuzz;
 

@@ -1,8 +1,8 @@
 using System.Text;
 using System.Text.Json;
 using Kvorum.Kv;
-using Kvorum.Server;
-using Kvorum.Server.Rest;
+using Kvorum.Server.Api.Rest;
+using Kvorum.Server.Http;
 
 namespace Kvorum.Fuzz;
 

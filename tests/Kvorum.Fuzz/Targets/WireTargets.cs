@@ -7,9 +7,9 @@ using Kvorum.Node;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Raft;
-using Kvorum.Server;
-using Kvorum.Server.Etcd;
-using Kvorum.Server.Etcd.Json;
+using Kvorum.Server.Api.Etcd;
+using Kvorum.Server.Api.Etcd.Json;
+using Kvorum.Server.Peers;
 using Compare = Kvorum.Protocol.Etcd.Compare;
 
 namespace Kvorum.Fuzz;

@@ -1,3 +1,4 @@
+using Kvorum.Server.Hosting;
 using Kvorum.Server.Lab;
 using Kvorum.Server.Tests.Hosting;
 using static Kvorum.Server.Tests.Archive.ArchivingNode;

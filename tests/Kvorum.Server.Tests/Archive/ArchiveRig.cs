@@ -1,5 +1,8 @@
 using Kvorum.Node;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Storage;
 using static Kvorum.Server.Tests.Archive.ArchivingNode;

@@ -1,6 +1,9 @@
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Archive;

@@ -1,4 +1,9 @@
 using Kvorum.Node;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Hosting.Doctor;
 using Kvorum.Server.Tests.Hosting;
 using static Kvorum.Server.Tests.Archive.ArchivingNode;
 

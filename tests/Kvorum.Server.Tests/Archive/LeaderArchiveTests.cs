@@ -1,4 +1,4 @@
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
 using static Kvorum.Server.Tests.Archive.ArchivingNode;
 
 namespace Kvorum.Server.Tests.Archive;

@@ -1,4 +1,5 @@
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Restore;
 using static Kvorum.Server.Tests.Archive.ArchivingNode;
 
 namespace Kvorum.Server.Tests.Archive;

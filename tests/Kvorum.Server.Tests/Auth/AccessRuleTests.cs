@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
+using Kvorum.Server.Api.Etcd;
+using Kvorum.Server.Documents;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Rest;
 using Microsoft.Extensions.Logging.Abstractions;

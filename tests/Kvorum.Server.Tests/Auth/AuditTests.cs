@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json.Nodes;
+using Kvorum.Server.Auth;
 using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Peers;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;

@@ -1,6 +1,8 @@
 using System.Net;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Security;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Security;

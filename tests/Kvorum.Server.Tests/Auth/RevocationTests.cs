@@ -2,6 +2,8 @@ using System.Net.WebSockets;
 using System.Text;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Lab;
+using Kvorum.Server.Requests;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Lab;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;

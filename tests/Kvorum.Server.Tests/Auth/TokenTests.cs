@@ -2,6 +2,7 @@ using System.Buffers.Text;
 using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Kv;
+using Kvorum.Server.Auth;
 using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Security;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;

@@ -1,3 +1,8 @@
+using Kvorum.Server.Auth;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Hosting;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;

@@ -1,5 +1,13 @@
 using System.Text;
 using Kvorum.Kv;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Hosting.Doctor;
+using Kvorum.Server.Hosting.Embedding;
+using Kvorum.Server.Load;
 using Kvorum.Server.Tests.Archive;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Peers;

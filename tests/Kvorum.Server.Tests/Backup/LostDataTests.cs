@@ -1,5 +1,11 @@
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests.Backup;

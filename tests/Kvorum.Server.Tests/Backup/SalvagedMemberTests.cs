@@ -1,5 +1,6 @@
 using Kvorum.Kv;
 using Kvorum.Raft;
+using Kvorum.Server.Backup.Restore;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Storage;
 

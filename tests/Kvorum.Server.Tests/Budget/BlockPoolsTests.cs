@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using Kvorum.Server.Load;
 
 namespace Kvorum.Server.Tests.Budget;
 

@@ -1,3 +1,5 @@
+using Kvorum.Server.Load;
+
 namespace Kvorum.Server.Tests.Budget;
 
 /// <summary>When a node collects for its container. Sizes are in MiB, for a container of 256.</summary>

@@ -1,4 +1,7 @@
 using System.Runtime.InteropServices;
+using Kvorum.Server.Health;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Server.Tests.Budget;

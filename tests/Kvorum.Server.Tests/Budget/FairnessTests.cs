@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Net;
+using Kvorum.Server.Load;
 using Microsoft.AspNetCore.Connections;
 using static Kvorum.Server.Tests.Budget.TestBudget;
 

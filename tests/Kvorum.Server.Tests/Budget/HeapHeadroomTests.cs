@@ -1,3 +1,6 @@
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Load;
+using Kvorum.Server.Security;
 using Kvorum.Server.Tests.Hosting;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;

@@ -1,4 +1,6 @@
 using Kvorum.Node;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 

@@ -4,6 +4,7 @@ using System.Net.WebSockets;
 using System.Text;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Load;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Hosting;
 using static Kvorum.Server.Tests.Etcd.EtcdClient;

@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Load;
 
 namespace Kvorum.Server.Tests.Budget;
 

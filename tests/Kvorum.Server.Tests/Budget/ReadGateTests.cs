@@ -1,5 +1,6 @@
 using System.IO.Pipelines;
 using System.Net.Sockets;
+using Kvorum.Server.Load;
 using Microsoft.AspNetCore.Connections;
 
 namespace Kvorum.Server.Tests.Budget;

@@ -4,8 +4,10 @@ using System.Text.Json;
 using Google.Protobuf;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd.Json;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Etcd.Json;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Http;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Budget;
 

@@ -1,4 +1,8 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Health;
 
 namespace Kvorum.Server.Tests.Budget;

@@ -1,4 +1,5 @@
 using Kvorum.Kv;
+using Kvorum.Server.Load;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 

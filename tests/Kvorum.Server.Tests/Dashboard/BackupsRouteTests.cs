@@ -1,5 +1,6 @@
-using Kvorum.Server.Archive;
-using Kvorum.Server.Dashboard;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting.Dashboard;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Server.Tests.Dashboard;

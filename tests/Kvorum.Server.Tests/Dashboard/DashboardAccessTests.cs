@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using Kvorum.Server.Dashboard;
+using Kvorum.Server.Hosting.Dashboard;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Dashboard;

@@ -1,7 +1,8 @@
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
-using Kvorum.Server.Dashboard;
+using Kvorum.Server.Hosting.Dashboard;
+using Kvorum.Server.Lab;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Peers;

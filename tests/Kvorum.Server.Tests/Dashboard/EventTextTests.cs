@@ -1,5 +1,5 @@
 using System.Text;
-using Kvorum.Server.Dashboard;
+using Kvorum.Server.Hosting.Dashboard;
 
 namespace Kvorum.Server.Tests.Dashboard;
 

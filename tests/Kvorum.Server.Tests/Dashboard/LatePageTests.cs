@@ -1,5 +1,5 @@
 using System.Text;
-using Kvorum.Server.Dashboard;
+using Kvorum.Server.Hosting.Dashboard;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests.Dashboard;

@@ -1,5 +1,6 @@
 using System.Net;
 using Kvorum.Node;
+using Kvorum.Server.Requests;
 
 namespace Kvorum.Server.Tests.Etcd;
 

@@ -1,6 +1,7 @@
 using Kvorum.Node;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Hosting;
 using static Kvorum.Server.Tests.Etcd.EtcdClient;
 using Target = Kvorum.Protocol.Etcd.Compare.Types.CompareTarget;

@@ -1,5 +1,5 @@
-using Kvorum.Server.Etcd;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Etcd;
+using Kvorum.Server.Api.Grpc;
 using Kvorum.Server.Tests.Health;
 using Microsoft.Extensions.Logging.Abstractions;
 

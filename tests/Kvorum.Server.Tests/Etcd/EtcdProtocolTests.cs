@@ -5,7 +5,7 @@ using Google.Protobuf.Reflection;
 using Kvorum.Node;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
 using Kvorum.Server.Tests.Differential;
 using Kvorum.Server.Tests.Hosting;
 using static Kvorum.Server.Tests.Etcd.EtcdClient;

@@ -1,6 +1,6 @@
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
+using Kvorum.Server.Api.Etcd;
 using static Kvorum.Server.Tests.Etcd.EtcdClient;
 
 namespace Kvorum.Server.Tests.Etcd;
@@ -478,7 +478,7 @@ public class EtcdWatchTests(EtcdNodeFixture node)
     [Fact]
     public async Task The_progress_of_a_stream_is_not_below_an_event_that_it_has_sent()
     {
-        const int Watchers = Server.Etcd.WatchStreamLimits.WorkPerTurnMax + 100;
+        const int Watchers = WatchStreamLimits.WorkPerTurnMax + 100;
         using var watch = await WatchAsync(
         [
             new WatchCreateRequest { Key = Bytes("back/large") },

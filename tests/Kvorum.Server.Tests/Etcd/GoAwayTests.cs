@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Server.OnePort;
+using Kvorum.Server.Requests;
 using Kvorum.Server.Tests.Hosting;
 using V3 = Kvorum.Protocol.Etcd;
 

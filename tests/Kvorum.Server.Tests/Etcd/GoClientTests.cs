@@ -1,6 +1,8 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Load;
 using Kvorum.Server.Tests.Auth;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Lab;

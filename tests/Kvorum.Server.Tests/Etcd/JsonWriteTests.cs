@@ -1,5 +1,5 @@
 using System.IO.Pipelines;
-using Kvorum.Server.Etcd.Json;
+using Kvorum.Server.Api.Etcd.Json;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 

@@ -1,7 +1,7 @@
 using Kvorum.Kv;
 using Kvorum.Protocol.Grpc;
 using Kvorum.Raft;
-using Kvorum.Server.Etcd;
+using Kvorum.Server.Api.Etcd;
 
 namespace Kvorum.Server.Tests.Etcd;
 

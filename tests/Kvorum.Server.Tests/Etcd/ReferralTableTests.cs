@@ -1,5 +1,5 @@
 using Kvorum.Node;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
 using Kvorum.Server.Tests.Health;
 
 namespace Kvorum.Server.Tests.Etcd;

@@ -1,7 +1,10 @@
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Etcd;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Hosting;
 using Microsoft.AspNetCore.Connections;

@@ -1,7 +1,9 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Auth;
+using Kvorum.Server.Load;
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Tenants;

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Load;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests.Etcd;

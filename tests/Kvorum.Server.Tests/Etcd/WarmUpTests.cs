@@ -1,7 +1,8 @@
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Etcd;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Requests;
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Hosting;
 using Microsoft.AspNetCore.Http;

@@ -1,6 +1,10 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Health;
 

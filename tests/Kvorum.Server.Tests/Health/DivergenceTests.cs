@@ -1,5 +1,7 @@
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Health;
+using Kvorum.Server.Requests;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Health;

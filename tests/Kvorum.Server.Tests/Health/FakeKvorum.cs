@@ -1,5 +1,7 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Server.Tests.Health;

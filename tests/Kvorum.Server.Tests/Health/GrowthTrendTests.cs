@@ -1,3 +1,6 @@
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+
 namespace Kvorum.Server.Tests.Health;
 
 public sealed class GrowthTrendTests

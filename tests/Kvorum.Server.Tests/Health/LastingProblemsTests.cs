@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Health;
 
 namespace Kvorum.Server.Tests.Health;
 

@@ -1,5 +1,6 @@
 using Kvorum.Kv;
 using Kvorum.Node;
+using Kvorum.Server.Requests;
 
 namespace Kvorum.Server.Tests.Health;
 

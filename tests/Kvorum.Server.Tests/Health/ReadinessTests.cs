@@ -1,4 +1,6 @@
 using Kvorum.Node;
+using Kvorum.Server.Health;
+using Kvorum.Server.Requests;
 
 namespace Kvorum.Server.Tests.Health;
 

@@ -1,4 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Health;
+using Kvorum.Server.Hosting.Doctor;
 
 namespace Kvorum.Server.Tests.Health;
 

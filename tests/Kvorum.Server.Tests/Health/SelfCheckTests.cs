@@ -1,5 +1,7 @@
 using System.Text.Json;
 using Kvorum.Protocol.Etcd;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting.Doctor;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Lab;
 

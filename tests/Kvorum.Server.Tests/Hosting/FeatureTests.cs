@@ -1,4 +1,9 @@
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Http;
+using Kvorum.Server.Lab;
 using Kvorum.Server.Mirror;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Hosting;
 

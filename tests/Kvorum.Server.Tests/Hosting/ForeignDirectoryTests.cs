@@ -1,3 +1,9 @@
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
+
 namespace Kvorum.Server.Tests.Hosting;
 
 /// <summary>Equal settings give equal ids, but an old disk or a wiped first node costs only its own machine.</summary>

@@ -1,3 +1,8 @@
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
+
 namespace Kvorum.Server.Tests.Hosting;
 
 /// <summary>Crosses a directory's origin with its member's history and its former cluster's state.</summary>

@@ -1,5 +1,7 @@
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Hosting;

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Hosting;
 

@@ -2,6 +2,8 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Hosting;

@@ -1,4 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Health;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Hosting;

@@ -1,4 +1,5 @@
 using System.Security.Authentication;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Hosting;
 

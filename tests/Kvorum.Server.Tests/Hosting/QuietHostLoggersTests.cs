@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Kvorum.Server.Hosting;
 using Kvorum.Server.Tests.Peers;
 using Microsoft.Extensions.Logging;
 

@@ -1,6 +1,11 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting.Startup;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Hosting;
 

@@ -1,7 +1,12 @@
 using System.Security.Cryptography;
 using System.Text;
 using Kvorum.Node;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Peers;
 using Kvorum.Server.Tests.Security;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -3,6 +3,8 @@ using System.Security.Cryptography;
 using Google.Protobuf;
 using Kvorum.Kv;
 using Kvorum.Protocol.Etcd;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Peers;
 

@@ -1,5 +1,7 @@
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Hosting;
 

@@ -1,6 +1,7 @@
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.Raft;
+using Kvorum.Server.Backup.Restore;
 
 namespace Kvorum.Server.Tests.Hosting;
 

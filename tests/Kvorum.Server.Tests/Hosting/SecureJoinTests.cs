@@ -1,4 +1,8 @@
 using System.Text.Json.Nodes;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Security;
 using Microsoft.Extensions.Logging.Abstractions;

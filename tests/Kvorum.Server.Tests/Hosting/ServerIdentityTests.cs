@@ -1,3 +1,5 @@
+using Kvorum.Server.Settings;
+
 namespace Kvorum.Server.Tests.Hosting;
 
 public sealed class ServerIdentityTests

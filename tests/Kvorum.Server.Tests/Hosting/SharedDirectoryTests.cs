@@ -1,3 +1,7 @@
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting.Startup;
+using Kvorum.Server.Settings;
+
 namespace Kvorum.Server.Tests.Hosting;
 
 /// <summary>A start that is refused leaves the files of the directory's owner as they are.</summary>

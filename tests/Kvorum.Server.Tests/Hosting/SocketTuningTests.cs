@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Kvorum.Server.Peers;
 
 namespace Kvorum.Server.Tests.Hosting;
 

@@ -1,3 +1,7 @@
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting.Startup;
+using Kvorum.Server.Settings;
+
 namespace Kvorum.Server.Tests.Hosting;
 
 public sealed class StartCaseTests

@@ -1,3 +1,6 @@
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Input;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Hosting;

@@ -1,4 +1,7 @@
 using Kvorum.Node;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Peers;
 using Kvorum.Server.Tests.Security;
 

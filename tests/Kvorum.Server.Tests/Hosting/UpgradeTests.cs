@@ -2,6 +2,11 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Kvorum.Node;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Api.Rest;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Server.Tests.Hosting;
@@ -51,8 +56,8 @@ public sealed class UpgradeTests
         Assert.Equal(ReleasedBuild.All, releases.Select(row => row.Groups[1].Value));
         Assert.All(Enumerable.Range(1, Kv.ClusterVersion.Latest - 1), version => Assert.Equal(
             releases.First(row => int.Parse(row.Groups[2].Value, provider: null) >= version).Groups[1].Value,
-            Kvorum.Server.Rest.UpgradeRoutes.OldestReleaseFor(version)));
-        Assert.Null(Kvorum.Server.Rest.UpgradeRoutes.OldestReleaseFor(Kv.ClusterVersion.Latest));
+            UpgradeRoutes.OldestReleaseFor(version)));
+        Assert.Null(UpgradeRoutes.OldestReleaseFor(Kv.ClusterVersion.Latest));
     }
 
     [Fact]

@@ -1,3 +1,5 @@
+using Kvorum.Server.Input;
+
 namespace Kvorum.Server.Tests.Input;
 
 public sealed class Base64TextTests

@@ -1,3 +1,4 @@
+using Kvorum.Server.Jobs;
 using Kvorum.Server.Tests.Peers;
 using Microsoft.Extensions.Time.Testing;
 

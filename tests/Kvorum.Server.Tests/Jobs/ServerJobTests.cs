@@ -1,6 +1,13 @@
 using System.Collections.Concurrent;
 using Kvorum.Node;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Scheduled;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Jobs;
+using Kvorum.Server.Lab;
+using Kvorum.Server.Load;
 using Kvorum.Server.Mirror;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Security;
 

@@ -1,6 +1,9 @@
 using System.Text;
 using System.Text.Json;
 using Kvorum.Node;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Lab;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Peers;
 

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Kvorum.Node;
+using Kvorum.Server.Lab;
 
 namespace Kvorum.Server.Tests.Lab;
 

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Requests;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Lab;

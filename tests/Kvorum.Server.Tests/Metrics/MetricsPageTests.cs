@@ -3,7 +3,10 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using Kvorum.Node;
-using Kvorum.Server.Rest;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Metrics;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Status;
 using Kvorum.Server.Tests.Health;
 using Microsoft.AspNetCore.Http;
 

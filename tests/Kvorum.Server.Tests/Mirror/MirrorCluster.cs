@@ -1,4 +1,5 @@
 using Kvorum.Kv;
+using Kvorum.Server.Documents;
 using Kvorum.Server.Mirror;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Peers;

@@ -1,3 +1,5 @@
+using Kvorum.Server.Mirror;
+
 namespace Kvorum.Server.Tests.Mirror;
 
 public sealed class MirrorTargetTests

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
+using Kvorum.Server.Security;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.OnePort;

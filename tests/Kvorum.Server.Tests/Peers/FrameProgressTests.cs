@@ -1,5 +1,6 @@
 using System.Buffers;
 using Kvorum.Node;
+using Kvorum.Server.Peers;
 
 namespace Kvorum.Server.Tests.Peers;
 

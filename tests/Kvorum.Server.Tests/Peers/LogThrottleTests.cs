@@ -1,3 +1,5 @@
+using Kvorum.Server.Security;
+
 namespace Kvorum.Server.Tests.Peers;
 
 /// <summary>Who knocks without end does not fill the log.</summary>

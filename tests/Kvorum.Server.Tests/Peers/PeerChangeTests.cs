@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Server.Peers;
 
 namespace Kvorum.Server.Tests.Peers;
 

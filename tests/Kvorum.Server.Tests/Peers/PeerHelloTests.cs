@@ -1,4 +1,6 @@
 using Kvorum.Node;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Peers;
 

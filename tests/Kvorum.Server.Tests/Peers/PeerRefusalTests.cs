@@ -2,6 +2,8 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Kvorum.Node;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Peers;
 

@@ -1,6 +1,8 @@
 using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Peers;
 

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
 using Kvorum.Node;
+using Kvorum.Server.Peers;
 
 namespace Kvorum.Server.Tests.Peers;
 

@@ -1,6 +1,9 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Kvorum.Node;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
 

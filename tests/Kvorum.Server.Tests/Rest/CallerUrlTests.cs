@@ -1,3 +1,5 @@
+using Kvorum.Server.Requests;
+
 namespace Kvorum.Server.Tests.Rest;
 
 public sealed class CallerUrlTests

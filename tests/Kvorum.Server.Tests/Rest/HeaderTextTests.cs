@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Http;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests.Rest;

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
-using Kvorum.Server.Rest;
+using Kvorum.Server.Api.Rest;
+using Kvorum.Server.Requests;
 using Kvorum.Server.Tests.Auth;
 using Microsoft.Extensions.Time.Testing;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;

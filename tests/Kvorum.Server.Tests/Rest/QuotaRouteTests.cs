@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
-using Kvorum.Server.Rest;
+using Kvorum.Server.Api.Rest;
+using Kvorum.Server.Metrics;
 using static Kvorum.Server.Tests.Auth.SecuredCluster;
 
 namespace Kvorum.Server.Tests.Rest;

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json;
+using Kvorum.Server.Hosting;
 
 namespace Kvorum.Server.Tests.Rest;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Raft;
-using Kvorum.Server.Rest;
+using Kvorum.Server.Api.Rest;
 
 namespace Kvorum.Server.Tests.Rest;
 

@@ -1,4 +1,6 @@
 using Kvorum.Protocol.Tls;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Security;

@@ -1,3 +1,5 @@
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Lab;
 

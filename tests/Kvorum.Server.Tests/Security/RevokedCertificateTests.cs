@@ -1,5 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Lab;
 using Kvorum.Server.Tests.Peers;

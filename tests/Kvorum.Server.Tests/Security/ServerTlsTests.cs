@@ -1,3 +1,5 @@
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Security;

@@ -1,3 +1,4 @@
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Auth;
 using Kvorum.Server.Tests.Hosting;
 

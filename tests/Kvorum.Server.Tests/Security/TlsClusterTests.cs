@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
 using Kvorum.Protocol.Etcd;
+using Kvorum.Server.Security;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Peers;

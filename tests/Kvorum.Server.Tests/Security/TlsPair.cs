@@ -1,5 +1,6 @@
 using System.IO.Pipelines;
 using System.Net.Security;
+using Kvorum.Server.Security;
 using Kvorum.Server.Tests.Peers;
 using Microsoft.AspNetCore.Connections;
 

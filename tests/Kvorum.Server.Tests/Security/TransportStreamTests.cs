@@ -1,4 +1,5 @@
 using System.IO.Pipelines;
+using Kvorum.Server.Security;
 
 namespace Kvorum.Server.Tests.Security;
 

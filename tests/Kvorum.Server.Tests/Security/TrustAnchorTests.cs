@@ -1,5 +1,7 @@
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Kvorum.Server.Security;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Security;

@@ -9,7 +9,7 @@ using Google.Protobuf;
 using Kvorum.Harness.Verify;
 using Kvorum.Kv;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
 using Kvorum.Server.Tests.Dashboard;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Security;

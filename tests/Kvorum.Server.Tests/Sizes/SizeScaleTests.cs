@@ -1,6 +1,7 @@
 using System.Reflection;
 using Kvorum.Harness.Verify;
 using Kvorum.Kv;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.Server.Tests.Sizes;
 

@@ -1,5 +1,6 @@
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Load;
 using Kvorum.Server.Tests.Auth;
 using Kvorum.Server.Tests.Etcd;
 using static Kvorum.Server.Tests.Tenants.TenantClient;

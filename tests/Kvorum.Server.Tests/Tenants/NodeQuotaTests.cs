@@ -2,6 +2,7 @@ using System.Net.WebSockets;
 using System.Text;
 using Kvorum.Kv;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Load;
 using Kvorum.Server.Tests.Auth;
 using Kvorum.Server.Tests.Etcd;
 using static Kvorum.Server.Tests.Tenants.TenantClient;

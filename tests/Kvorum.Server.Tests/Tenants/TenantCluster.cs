@@ -1,4 +1,7 @@
 using Kvorum.Protocol.Etcd;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Security;
 using Kvorum.Server.Tests.Auth;
 using Kvorum.Server.Tests.Etcd;
 using Kvorum.Server.Tests.Security;

@@ -5,6 +5,7 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Archive;
 using Kvorum.Kv;
+using Kvorum.Server.Backup.Replay;
 using Kvorum.SystemTests.Checking;
 
 namespace Kvorum.SystemTests.Archive;

@@ -1,7 +1,7 @@
-using Kvorum.Commands.Archive;
 using Kvorum.Kv;
 using Kvorum.Node;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
 
 namespace Kvorum.SystemTests.Archive;
 

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Amazon.Runtime;
-using Kvorum.Commands.Buckets;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Buckets;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.SystemTests.Archive;

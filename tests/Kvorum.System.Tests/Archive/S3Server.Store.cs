@@ -1,6 +1,6 @@
 using Amazon.Runtime;
-using Kvorum.Commands.Buckets;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Buckets;
 
 namespace Kvorum.SystemTests.Archive;
 

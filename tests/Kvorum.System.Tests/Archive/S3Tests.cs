@@ -4,10 +4,9 @@ using System.Security.Cryptography;
 using Amazon.Runtime;
 using Amazon.S3.Model;
 using Kvorum.Client;
-using Kvorum.Commands.Archive;
-using Kvorum.Commands.Buckets;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Buckets;
 
 namespace Kvorum.SystemTests.Archive;
 

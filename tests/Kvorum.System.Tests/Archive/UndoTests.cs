@@ -2,6 +2,8 @@ using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Undo;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
 
 namespace Kvorum.SystemTests.Archive;
 
@@ -89,7 +91,7 @@ public sealed class UndoTests : IDisposable
             }
 
             using var scratch = ReplayEngine.Temporary(isOnDisk: false);
-            var foreign = Assert.Throws<Server.Archive.ArchiveException>(() => PastKeys.InArchive(
+            var foreign = Assert.Throws<ArchiveException>(() => PastKeys.InArchive(
                 archive, scratch, "another cluster", KeyRange.All, new PointInTime(2), CancellationToken.None));
             Assert.Contains("name it with --timeline", foreign.Message);
         },

@@ -1,5 +1,6 @@
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Settings;
+using Kvorum.Server.Tracing;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Commands;

@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Cluster;
 using Kvorum.SystemTests.Running;
 
 namespace Kvorum.SystemTests.Commands;

@@ -1,5 +1,6 @@
 using Kvorum.Node;
-using Kvorum.Server;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.SystemTests.Identity;
 

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using Kvorum.Node;
 using Kvorum.Raft;
-using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 using Kvorum.Storage;
 
 namespace Kvorum.SystemTests.Identity;

@@ -1,5 +1,6 @@
 using Kvorum.Node;
-using Kvorum.Server;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Peers;
 
 namespace Kvorum.SystemTests.Identity;
 

@@ -1,6 +1,8 @@
 using System.Net;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Peers;
 
 namespace Kvorum.SystemTests.Identity;
 

@@ -1,5 +1,9 @@
 using Kvorum.Raft;
-using Kvorum.Server;
+using Kvorum.Server.Cluster;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting.Startup;
+using Kvorum.Server.Peers;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.SystemTests.Identity;
 

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Kvorum.Server;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.SystemTests.Identity;
 

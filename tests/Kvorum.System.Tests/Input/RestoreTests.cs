@@ -1,7 +1,11 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using Kvorum.Commands.Serve;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Settings;
 using Kvorum.SystemTests.Released;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -1,5 +1,5 @@
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Security;
 using Kvorum.Server.Tests.Security;
 
 namespace Kvorum.SystemTests.Kubernetes;

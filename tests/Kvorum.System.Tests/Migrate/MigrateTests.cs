@@ -1,6 +1,7 @@
 using Kvorum.Client;
 using Kvorum.Commands.Archive;
 using Kvorum.Commands.Migrate;
+using Kvorum.Server.Backup.Replay;
 using Kvorum.SystemTests.Archive;
 
 namespace Kvorum.SystemTests.Migrate;

@@ -1,7 +1,8 @@
 using System.Text;
 using Kvorum.Client;
 using Kvorum.Commands.Archive;
-using Kvorum.Server;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Documents;
 using Kvorum.SystemTests.Archive;
 using static Kvorum.SystemTests.PowerCuts.Rack;
 

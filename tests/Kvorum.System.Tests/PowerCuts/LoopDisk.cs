@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Kvorum.Server;
+using Kvorum.Server.Input;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.SystemTests.PowerCuts;

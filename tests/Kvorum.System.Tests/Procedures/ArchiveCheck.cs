@@ -1,5 +1,6 @@
 using Kvorum.Commands.Archive;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
 using Kvorum.SystemTests.Archive;
 
 namespace Kvorum.SystemTests.Procedures;

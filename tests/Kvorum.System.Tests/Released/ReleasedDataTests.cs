@@ -6,8 +6,12 @@ using Kvorum.Commands.Up;
 using Kvorum.Kv;
 using Kvorum.Node;
 using Kvorum.RocksDb;
-using Kvorum.Server;
-using Kvorum.Server.Archive;
+using Kvorum.Server.Backup.Archive;
+using Kvorum.Server.Backup.Replay;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Opening;
+using Kvorum.Server.Settings;
 using Kvorum.SystemTests.Running;
 using Microsoft.Extensions.Logging.Abstractions;
 

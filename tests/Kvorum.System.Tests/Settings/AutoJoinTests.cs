@@ -1,5 +1,6 @@
 using Kvorum.Client;
-using Kvorum.Server;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.SystemTests.Settings;

@@ -4,6 +4,8 @@ using System.Text.RegularExpressions;
 using Kvorum.Commands;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Settings;
 
 namespace Kvorum.SystemTests.Settings;
 

@@ -1,5 +1,6 @@
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
+using Kvorum.Server.Hosting;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.SystemTests.Settings;

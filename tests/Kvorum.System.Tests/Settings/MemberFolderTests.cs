@@ -1,6 +1,11 @@
 using Kvorum.Commands.Backup;
 using Kvorum.Commands.Serve;
 using Kvorum.Server;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Hosting;
+using Kvorum.Server.Hosting.Startup;
+using Kvorum.Server.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.SystemTests.Settings;

@@ -3,11 +3,15 @@ using System.Collections.Frozen;
 using System.Net.WebSockets;
 using System.Text.Json;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Http;
+using Kvorum.Server.Load;
+using Kvorum.Server.Requests;
+using Kvorum.Server.Tracing;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
-namespace Kvorum.Server.Etcd.Json;
+namespace Kvorum.Server.Api.Etcd.Json;
 
 /// <summary>etcd's JSON gateway: the same methods under <c>/v3/</c>, over HTTP/1.1 or HTTP/2.</summary>
 internal sealed class JsonGateway

@@ -4,10 +4,13 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Input;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 using Microsoft.AspNetCore.Http;
 
-namespace Kvorum.Server.Etcd.Json;
+namespace Kvorum.Server.Api.Etcd.Json;
 
 /// <summary>
 /// Reads and writes messages as JSON in an HTTP body: one object, or a sequence of them for a stream.

@@ -1,6 +1,7 @@
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Etcd.Json;
+namespace Kvorum.Server.Api.Etcd.Json;
 
 /// <summary>
 /// Finds the end of a JSON object that arrives in pieces, looking at each byte once, and bounds its length and its

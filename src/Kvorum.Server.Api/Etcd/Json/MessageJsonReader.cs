@@ -7,8 +7,9 @@ using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Input;
 
-namespace Kvorum.Server.Etcd.Json;
+namespace Kvorum.Server.Api.Etcd.Json;
 
 /// <summary>
 /// Parses JSON like etcd's gateway: field names as in the .proto files or in lowerCamelCase, 64-bit integers as numbers

@@ -3,8 +3,9 @@ using System.Globalization;
 using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Etcd.Json;
+namespace Kvorum.Server.Api.Etcd.Json;
 
 /// <summary>
 /// Writes protobuf messages as JSON the way etcd's gateway does: field names as in the .proto files, 64-bit numbers as

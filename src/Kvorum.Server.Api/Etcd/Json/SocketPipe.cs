@@ -3,9 +3,11 @@ using System.Net.WebSockets;
 using System.Text.Json;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Grpc;
+using Kvorum.Server.Load;
+using Kvorum.Server.Settings;
 
-namespace Kvorum.Server.Etcd.Json;
+namespace Kvorum.Server.Api.Etcd.Json;
 
 /// <summary>Carries a call's requests and responses over a WebSocket, each as one text message in JSON.</summary>
 internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream) : BudgetedPipe(call, copies: 1)

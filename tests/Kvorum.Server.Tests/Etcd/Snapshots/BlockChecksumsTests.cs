@@ -1,4 +1,4 @@
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 

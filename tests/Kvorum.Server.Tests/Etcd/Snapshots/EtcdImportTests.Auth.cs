@@ -1,6 +1,8 @@
 using System.Text;
 using Kvorum.Kv;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
 using Kvorum.Server.Tests.Hosting;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;

@@ -1,5 +1,7 @@
 using Kvorum.Kv;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 

@@ -1,6 +1,9 @@
 using System.Security.Cryptography;
 using Kvorum.Kv;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Restore;
+using Kvorum.Server.Backup.Snapshots;
+using Kvorum.Server.Documents;
+using Kvorum.Server.Settings;
 using Kvorum.Server.Tests.Hosting;
 using Kvorum.Server.Tests.Rest;
 using static Kvorum.Server.Tests.Etcd.EtcdClient;

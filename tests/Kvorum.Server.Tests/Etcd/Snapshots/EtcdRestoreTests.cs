@@ -2,6 +2,7 @@ using System.Text.Json;
 using Google.Protobuf;
 using Kvorum.Node;
 using Kvorum.Protocol.Etcd;
+using Kvorum.Server.Backup.Restore;
 using Kvorum.Server.Tests.Hosting;
 using static Kvorum.Server.Tests.Etcd.EtcdClient;
 

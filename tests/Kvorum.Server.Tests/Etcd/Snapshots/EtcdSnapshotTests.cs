@@ -3,8 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Api.Etcd;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 

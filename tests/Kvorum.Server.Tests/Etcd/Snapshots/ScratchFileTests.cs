@@ -1,5 +1,5 @@
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
 using Kvorum.Server.Tests.Backup;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using Kvorum.Kv;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
 using Kvorum.Server.Tests.Rest;
 using V3 = Kvorum.Protocol.Etcd;
 

@@ -1,9 +1,8 @@
 using Google.Protobuf;
 using Kvorum.Protocol.Etcd;
 using Kvorum.Protocol.Grpc;
-using Kvorum.Server.Etcd;
-using Kvorum.Server.Etcd.Snapshots;
-using Kvorum.Server.Grpc;
+using Kvorum.Server.Api.Etcd;
+using Kvorum.Server.Api.Grpc;
 using Kvorum.Server.Tests.Health;
 using Kvorum.Server.Tests.Rest;
 using Microsoft.AspNetCore.Http;

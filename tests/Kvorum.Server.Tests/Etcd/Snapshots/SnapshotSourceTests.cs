@@ -1,5 +1,5 @@
 using System.IO.Compression;
-using Kvorum.Server.Etcd.Snapshots;
+using Kvorum.Server.Backup.Snapshots;
 
 namespace Kvorum.Server.Tests.Etcd.Snapshots;
 
