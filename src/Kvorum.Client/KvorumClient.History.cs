@@ -26,7 +26,7 @@ public sealed partial class KvorumClient
         while (version is not null)
         {
             yield return version;
-            version = await PreviousAsync(version, options, cancellationToken).ConfigureAwait(false);
+            version = await BeforeAsync(version, options, cancellationToken).ConfigureAwait(false);
             if (replaced.IsCancellationRequested)
             {
                 throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
@@ -35,14 +35,13 @@ public sealed partial class KvorumClient
     }
 
     /// <returns>Null if this version created the key, or the one before it is compacted.</returns>
-    private async Task<KeyValue?> PreviousAsync(
-        KeyValue version, ReadOptions options, CancellationToken cancellationToken)
+    private async Task<KeyValue?> BeforeAsync(KeyValue later, ReadOptions options, CancellationToken cancellationToken)
     {
         try
         {
-            var before = options with { AtRevision = version.ModRevision - 1 };
-            return version.Version > 1 ? await GetAsync(
-                version.Key, before, cancellationToken).ConfigureAwait(false) : null;
+            var before = options with { AtRevision = later.ModRevision - 1 };
+            return later.Version == 1 ? null
+                : await GetAsync(later.Key, before, cancellationToken).ConfigureAwait(false);
         }
         catch (KvorumCompactedException)
         {

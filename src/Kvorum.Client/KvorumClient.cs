@@ -335,7 +335,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         }
     }
 
-    private static Bytes Required(Bytes key) =>
+    internal static Bytes Required(Bytes key) =>
         key.IsEmpty ? throw new ArgumentException("Key: expected at least one byte, found none.") : key;
 
     private async Task<V3.RangeResponse> RangeAsync(

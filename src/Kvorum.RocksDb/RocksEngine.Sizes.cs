@@ -67,8 +67,7 @@ internal sealed partial class RocksEngine
 
     public void RequestShrink() => Volatile.Write(ref _isShrinkWanted, true);
 
-    public long MeasureSpareDisk() =>
-        _disk.MeasureSpare(Newest, DataBytes - HistoryBytes)
+    public long MeasureSpareDisk() => _disk.MeasureSpare(Newest, DataBytes - HistoryBytes)
         ?? (Volatile.Read(ref _isDisposed) != 0 ? _disk.FreeBytes : MeasureSpareDisk());
 
     internal void EnsureFreeSpace(long needed) => _disk.Demand(needed);

@@ -52,7 +52,7 @@ public sealed class GateDecisionTests
         string Decide(bool hasPreview)
         {
             var gate = new ProposalGate(machine, new ReadableEngine(engine), OptionsFor(state), new TrimRequest());
-            var cost = gate.Estimate(command, known: null)?.Memory ?? gate.CostOf(command);
+            var cost = gate.CostOf(command, gate.Estimate(command, known: null));
             var decision = gate.Decide(command, cost, hasPreview ? gate.Preview(command, cost) : null);
             return decision.Action is GateAction.Refuse ? $"{decision.Refusal.Status}" : $"{decision.Action}";
         }

@@ -47,14 +47,14 @@ public static class ClientTokenOverloads
         this KvorumClient client, Bytes key, CancellationToken cancellationToken) =>
         client.GetAsync(key, cancellationToken: cancellationToken);
 
-    /// <inheritdoc cref="KvorumClient.GetJsonAsync{T}(Bytes, ReadOptions, CancellationToken)"/>
+    /// <summary>Reads a key that holds JSON; null if it does not exist.</summary>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
     public static Task<StoredValue<T>?> GetJsonAsync<T>(
         this KvorumClient client, Bytes key, CancellationToken cancellationToken)
         where T : notnull => client.GetJsonAsync<T>(key, options: null, cancellationToken);
 
-    /// <inheritdoc cref="KvorumClient.GetJsonAsync{T}(Bytes, JsonTypeInfo{T}, ReadOptions, CancellationToken)"/>
+    /// <summary>Reads a key that holds JSON; null if it does not exist.</summary>
     public static Task<StoredValue<T>?> GetJsonAsync<T>(
         this KvorumClient client, Bytes key, JsonTypeInfo<T> type, CancellationToken cancellationToken)
         where T : notnull => client.GetJsonAsync(key, type, options: null, cancellationToken);
@@ -99,14 +99,14 @@ public static class ClientTokenOverloads
         this KvorumClient client, Bytes key, Bytes value, CancellationToken cancellationToken) =>
         client.PutAsync(key, value, cancellationToken: cancellationToken);
 
-    /// <inheritdoc cref="KvorumClient.PutJsonAsync{T}(Bytes, T, PutOptions, CancellationToken)"/>
+    /// <summary>Writes a value as JSON, and returns the revision of the write.</summary>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
     public static Task<long> PutJsonAsync<T>(
         this KvorumClient client, Bytes key, T value, CancellationToken cancellationToken)
         where T : notnull => client.PutJsonAsync(key, value, options: null, cancellationToken);
 
-    /// <inheritdoc cref="KvorumClient.PutJsonAsync{T}(Bytes, T, JsonTypeInfo{T}, PutOptions, CancellationToken)"/>
+    /// <summary>Writes a value as JSON, and returns the revision of the write.</summary>
     public static Task<long> PutJsonAsync<T>(
         this KvorumClient client, Bytes key, T value, JsonTypeInfo<T> type, CancellationToken cancellationToken)
         where T : notnull => client.PutJsonAsync(key, value, type, options: null, cancellationToken);

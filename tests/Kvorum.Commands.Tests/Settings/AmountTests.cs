@@ -51,9 +51,12 @@ public sealed class AmountTests
         Assert.All(ServeSettingsTable.All.Where(setting => forms.ContainsKey(setting.ValueName)), setting =>
         {
             var (start, (plain, typed)) = (new ServeSettings(), forms[setting.ValueName]);
-            Assert.Equal(setting.Read(start, plain), setting.Read(start, typed));
+            Assert.Equal(Changed(setting.Read(start, plain)), Changed(setting.Read(start, typed)));
         });
         Assert.Equal(TimeSpan.FromDays(7), Read("auto-compaction-retention", "7d").Server.Node.HistoryAge);
+
+        // The list of features is compared by reference.
+        static object Changed(ServeSettings settings) => settings.Server.Features is [var feature] ? feature : settings;
     }
 
     [Fact]

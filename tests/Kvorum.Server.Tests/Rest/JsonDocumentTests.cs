@@ -7,6 +7,7 @@ using Kvorum.Server.Documents;
 using Kvorum.Server.Features;
 using Kvorum.Server.Hosting;
 using Kvorum.Server.Hosting.Dashboard;
+using Kvorum.Server.Http;
 using Kvorum.Server.Lab;
 using Kvorum.Server.Mirror;
 using Kvorum.Server.Settings;
@@ -44,7 +45,7 @@ public sealed partial class JsonDocumentTests
             Removed = 7,
             LastComparison = new(1, 2, 3, 4, 5, DateTimeOffset.UnixEpoch.AddMilliseconds(120)),
         });
-        var sources = new StatusSources(() => 9) { Added = [new MirrorAndBackups(mirror.Current)] };
+        var sources = new StatusSources(() => 9) { Added = [new MirrorAndBackups(mirror)] };
         var health = new SelfReport([new(Severity.Weak, "c", Odd, "t") { Nodes = ["n1"] }], new(1, 2), null);
         var kvorum = new FakeKvorum { Status = FakeKvorum.Leading with { Alarms = [new(2, AlarmKind.SpaceExceeded)] } };
         using var context = FakeKvorum.Context(kvorum);
@@ -298,11 +299,13 @@ public sealed partial class JsonDocumentTests
     [GeneratedRegex("""(?<="(text|advice)":")[^"]+""")]
     private static partial Regex Wording();
 
-    private sealed class MirrorAndBackups(MirrorStatus mirror) : IFeature
+    private sealed class MirrorAndBackups(MirrorStatusPublisher mirror) : IFeature
     {
+        public RestRoute[] Routes() => new MirrorRoutes(mirror).Routes();
+
         public void Describe(NodeReport report, bool isForRoot)
         {
-            report.Mirror = MirrorJson.ReportOf(mirror, report.Revision, isForRoot);
+            report.Mirror = MirrorJson.ReportOf(mirror.Current, report.Revision, isForRoot);
             report.Backup = new(Odd, 60, null, null, "x", 1);
         }
     }
