@@ -31,6 +31,18 @@ public static class ClientJsonKeys
             : null;
     }
 
+    /// <summary>Reads a key that holds JSON; null if it does not exist.</summary>
+    [RequiresUnreferencedCode(JsonReflection.Reason)]
+    [RequiresDynamicCode(JsonReflection.Reason)]
+    public static Task<StoredValue<T>?> GetJsonAsync<T>(
+        this KvorumClient client, Bytes key, CancellationToken cancellationToken)
+        where T : notnull => client.GetJsonAsync<T>(key, options: null, cancellationToken);
+
+    /// <summary>Reads a key that holds JSON; null if it does not exist.</summary>
+    public static Task<StoredValue<T>?> GetJsonAsync<T>(
+        this KvorumClient client, Bytes key, JsonTypeInfo<T> type, CancellationToken cancellationToken)
+        where T : notnull => client.GetJsonAsync(key, type, options: null, cancellationToken);
+
     /// <summary>Writes a value as JSON. Completes when a majority of the nodes has it on disk.</summary>
     /// <returns>The revision of the write.</returns>
     /// <exception cref="ArgumentException">The value would not survive a round trip; nothing was written.</exception>
@@ -48,6 +60,18 @@ public static class ClientJsonKeys
         this KvorumClient client, Bytes key, T value, JsonTypeInfo<T> type, PutOptions? options = null,
         CancellationToken cancellationToken = default)
         where T : notnull => client.PutAsync(key, CodecOf(client, type).Encode(value), options, cancellationToken);
+
+    /// <summary>Writes a value as JSON, and returns the revision of the write.</summary>
+    [RequiresUnreferencedCode(JsonReflection.Reason)]
+    [RequiresDynamicCode(JsonReflection.Reason)]
+    public static Task<long> PutJsonAsync<T>(
+        this KvorumClient client, Bytes key, T value, CancellationToken cancellationToken)
+        where T : notnull => client.PutJsonAsync(key, value, options: null, cancellationToken);
+
+    /// <summary>Writes a value as JSON, and returns the revision of the write.</summary>
+    public static Task<long> PutJsonAsync<T>(
+        this KvorumClient client, Bytes key, T value, JsonTypeInfo<T> type, CancellationToken cancellationToken)
+        where T : notnull => client.PutJsonAsync(key, value, type, options: null, cancellationToken);
 
     /// <summary>
     /// Writes a value as JSON if the key still has the given revision. Like any put, it removes the key's expiry.

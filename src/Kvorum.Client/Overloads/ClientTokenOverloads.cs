@@ -1,6 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Text.Json.Serialization.Metadata;
-
 namespace Kvorum.Client;
 
 /// <summary>
@@ -47,18 +44,6 @@ public static class ClientTokenOverloads
         this KvorumClient client, Bytes key, CancellationToken cancellationToken) =>
         client.GetAsync(key, cancellationToken: cancellationToken);
 
-    /// <summary>Reads a key that holds JSON; null if it does not exist.</summary>
-    [RequiresUnreferencedCode(JsonReflection.Reason)]
-    [RequiresDynamicCode(JsonReflection.Reason)]
-    public static Task<StoredValue<T>?> GetJsonAsync<T>(
-        this KvorumClient client, Bytes key, CancellationToken cancellationToken)
-        where T : notnull => client.GetJsonAsync<T>(key, options: null, cancellationToken);
-
-    /// <summary>Reads a key that holds JSON; null if it does not exist.</summary>
-    public static Task<StoredValue<T>?> GetJsonAsync<T>(
-        this KvorumClient client, Bytes key, JsonTypeInfo<T> type, CancellationToken cancellationToken)
-        where T : notnull => client.GetJsonAsync(key, type, options: null, cancellationToken);
-
     /// <inheritdoc cref="KvorumClient.GrantFixedLeaseAsync"/>
     public static Task<long> GrantFixedLeaseAsync(
         this KvorumClient client, TimeSpan ttl, CancellationToken cancellationToken) =>
@@ -98,18 +83,6 @@ public static class ClientTokenOverloads
     public static Task<long> PutAsync(
         this KvorumClient client, Bytes key, Bytes value, CancellationToken cancellationToken) =>
         client.PutAsync(key, value, cancellationToken: cancellationToken);
-
-    /// <summary>Writes a value as JSON, and returns the revision of the write.</summary>
-    [RequiresUnreferencedCode(JsonReflection.Reason)]
-    [RequiresDynamicCode(JsonReflection.Reason)]
-    public static Task<long> PutJsonAsync<T>(
-        this KvorumClient client, Bytes key, T value, CancellationToken cancellationToken)
-        where T : notnull => client.PutJsonAsync(key, value, options: null, cancellationToken);
-
-    /// <summary>Writes a value as JSON, and returns the revision of the write.</summary>
-    public static Task<long> PutJsonAsync<T>(
-        this KvorumClient client, Bytes key, T value, JsonTypeInfo<T> type, CancellationToken cancellationToken)
-        where T : notnull => client.PutJsonAsync(key, value, type, options: null, cancellationToken);
 
     /// <inheritdoc cref="KvorumClient.RenewLeaseAsync"/>
     public static Task<TimeSpan?> RenewLeaseAsync(
