@@ -377,7 +377,8 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private async Task StartAsync()
     {
         await _cluster.StartAsync(_cluster.Options(1).WithNode(node =>
-            node with { WalSegmentBytes = 1 << 20 }) with { BudgetBytes = 16 << 20 });
+            node with { WalSegmentBytes = 1 << 20 }) with
+        { BudgetBytes = 16 << 20 });
         await PutAsync();
     }
 

@@ -152,7 +152,8 @@ public sealed class EtcdAlarmTests : IAsyncLifetime
     private async ValueTask StartAsync(long? quota)
     {
         await _cluster.StartAsync(_cluster.Options(1).WithNode(node =>
-            node with { KeepsSpaceAlarm = true }) with { EngineBytesMax = quota });
+            node with { KeepsSpaceAlarm = true }) with
+        { EngineBytesMax = quota });
         _etcd.Dispose();
         _etcd = new EtcdClient(_cluster.Url(1, "/"));
         await _etcd.RevisionAsync(); // Waits for the leader.

@@ -206,7 +206,8 @@ public sealed class RestoreTests : IDisposable
             ["listen-peer-urls"] = "http://127.0.0.1:0",
         },
         new Dictionary<string, string>(), []).ToServerOptions().WithNode(node =>
-            node with { WalSegmentBytes = 1 << 20 }) with { DataPath = path };
+            node with { WalSegmentBytes = 1 << 20 }) with
+    { DataPath = path };
 
     private static string Gzip(string path)
     {

@@ -195,7 +195,8 @@ public sealed class ReleasedDataTests : IAsyncDisposable
     private ServerOptions Options(string name, string engine) => new ServeSettings
     {
         Server = new ServeSettings().Server.WithNode(node =>
-            node with { WalSegmentBytes = 1 << 20 }) with { Name = name },
+            node with { WalSegmentBytes = 1 << 20 }) with
+        { Name = name },
         DataDir = _directory.At(name),
         Engine = SettingText.OneOf<EngineKind>(engine),
     }.Complete([]).ToServerOptions();
