@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using Kvorum.Protocol.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
@@ -7,8 +6,6 @@ namespace Kvorum.Client;
 /// <content>Members, alarms, status and snapshots.</content>
 public sealed partial class KvorumClient
 {
-    private const int HashBytes = SHA256.HashSizeInBytes;
-
     /// <summary>Lists the members of the cluster.</summary>
     public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(
         CallOptions? options = null, CancellationToken cancellationToken = default)
@@ -123,13 +120,13 @@ public sealed partial class KvorumClient
                 var stream = await response.Content.ReadAsStreamAsync(cancellationToken).ConfigureAwait(false);
                 var reader = new MessageReader<V3.SnapshotResponse>(response, stream, EtcdMethods.Snapshot.Parser);
                 var omitsHistory = response.Headers.Contains(KvorumMetadata.OmitsHistory);
-                return await CopyAsync(reader, output, update =>
+                return await SnapshotCopy.RunAsync(reader, output, update =>
                 {
                     done = update.BytesDone;
                     progress?.Report(update with { OmitsHistory = omitsHistory });
                 }, cancellationToken).ConfigureAwait(false);
             }
-            catch (CopyFailedException e)
+            catch (SnapshotCopy.OutputException e)
             {
                 // Writing to the output failed. Do not fail over: another node's data would be appended to the partial
                 // file.
@@ -211,55 +208,5 @@ public sealed partial class KvorumClient
                     ? $"{detail}. 'kvorum snapshot save --local' saves this member's own data, which may be outdated"
                     : detail);
         }
-    }
-
-    private static async Task<long> CopyAsync(
-        MessageReader<V3.SnapshotResponse> reader, Stream output, Action<SnapshotProgress> onProgress,
-        CancellationToken cancellationToken)
-    {
-        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        var done = 0L;
-        var total = 0L;
-        var revision = 0L;
-        V3.SnapshotResponse? last = null; // The last message contains only the checksum.
-        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false) is { } part)
-        {
-            if (last is not null)
-            {
-                hash.AppendData(last.Blob.Span);
-            }
-
-            total = total == 0 ? part.Blob.Length + (long)part.RemainingBytes + HashBytes : total;
-            revision = part.Header?.Revision ?? 0;
-            try
-            {
-                await output.WriteAsync(part.Blob.Memory, cancellationToken).ConfigureAwait(false);
-            }
-            catch (IOException e)
-            {
-                throw new CopyFailedException(e);
-            }
-
-            done += part.Blob.Length;
-            onProgress(new SnapshotProgress(done, total));
-            last = part;
-        }
-
-        var (code, detail) = reader.Status();
-        if (code is not GrpcStatusCode.Ok)
-        {
-            throw new GrpcException(code, detail);
-        }
-
-        return last is not null && last.Blob.Span.SequenceEqual(hash.GetHashAndReset())
-            ? revision
-            : throw new InvalidDataException(
-                $"Snapshot: the {done} bytes received do not match their SHA-256. Save it again.");
-    }
-
-    /// <summary>Wraps a failure to write the snapshot to the output stream.</summary>
-    private sealed class CopyFailedException(IOException problem) : Exception(problem.Message, problem)
-    {
-        public IOException Problem => problem;
     }
 }

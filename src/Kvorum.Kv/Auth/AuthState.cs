@@ -53,8 +53,8 @@ internal sealed class AuthState
         bool isEnabled, ulong revision, IEnumerable<AuthUser> users, IEnumerable<AuthRole> roles)
     {
         var state = Empty.With(isEnabled, revision);
-        state._roles = NameTable<AuthRole>.Of(roles, role => role.Name);
-        state._users = NameTable<AuthUser>.Of(users.Select(user => user.Resolve(state._roles)), user => user.Name);
+        state._roles = TableOf(roles, role => role.Name);
+        state._users = TableOf(users.Select(user => user.Resolve(state._roles)), user => user.Name);
         state.Bytes = state.Users.Sum(user => user.Bytes) + state.Roles.Sum(role => role.Bytes);
         return (AuthLimits.Check(state, state.Users, state.Roles) ?? state.FindInconsistency()) is { } problem
             ? throw new ArgumentException(problem)
@@ -127,4 +127,16 @@ internal sealed class AuthState
         : Users.SelectMany(user => user.Roles.Select(AuthLimits.CheckName)
                 .Append(ShortText.Check("password hash", user.PasswordHash ?? "")))
             .FirstOrDefault(problem => problem is not null);
+
+    /// <exception cref="ArgumentException">A name is invalid or occurs twice.</exception>
+    private static NameTable<T> TableOf<T>(IEnumerable<T> source, Func<T, string> nameOf)
+        where T : class
+    {
+        T[] sorted = [.. source.OrderBy(nameOf, NameOrder.Instance)];
+        string[] keys = [.. sorted.Select(nameOf)];
+        var problem = keys.Contains("") || keys.Distinct().Count() < keys.Length
+            ? "a name is empty or occurs twice"
+            : keys.Select(AuthLimits.CheckName).FirstOrDefault(found => found is not null);
+        return problem is null ? new(keys, sorted) : throw new ArgumentException(problem);
+    }
 }

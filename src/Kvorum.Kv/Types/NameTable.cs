@@ -6,17 +6,6 @@ internal sealed class NameTable<T>(string[] names, T[] items)
 {
     public IReadOnlyList<T> Items => items;
 
-    /// <exception cref="ArgumentException">A name is invalid or occurs twice.</exception>
-    public static NameTable<T> Of(IEnumerable<T> source, Func<T, string> nameOf)
-    {
-        T[] sorted = [.. source.OrderBy(nameOf, NameOrder.Instance)];
-        string[] keys = [.. sorted.Select(nameOf)];
-        var problem = keys.Contains("") || keys.Distinct().Count() < keys.Length
-            ? "a name is empty or occurs twice"
-            : keys.Select(AuthLimits.CheckName).FirstOrDefault(found => found is not null);
-        return problem is null ? new(keys, sorted) : throw new ArgumentException(problem);
-    }
-
     public T? Find(ReadOnlySpan<char> name) => Search(name) is >= 0 and var index ? items[index] : null;
 
     /// <summary>Adds or replaces an item; null removes it.</summary>
