@@ -37,6 +37,9 @@ public sealed class TypedKeyTests(ClusterFixture nodes)
         Assert.NotNull(found);
         Assert.Equal(tea, found.Value);
         Assert.NotEqual(0, found.LeaseId);
+        var type = OfferJson.Default.Offer;
+        await _client.PutJsonAsync(_name, new Offer("milk", 1), type, new() { LeaseId = found.LeaseId });
+        Assert.Equal(found, await _client.GetJsonAsync(_name, type, new() { AtRevision = first }));
         await _client.RevokeLeaseAsync(found.LeaseId);
     }
 

@@ -13,13 +13,14 @@ public static class ClientJsonKeys
     /// <exception cref="KvorumUnreadableValueException">The stored value cannot be deserialized.</exception>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
-    [OverloadResolutionPriority(1)] // A target-typed new() means the options.
+    [OverloadResolutionPriority(2)] // A target-typed new() means the options.
     public static Task<StoredValue<T>?> GetJsonAsync<T>(
         this KvorumClient client, Bytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
         where T : notnull => client.GetJsonAsync(key, JsonReflection.TypeOf<T>(), options, cancellationToken);
 
     /// <inheritdoc cref="GetJsonAsync{T}(KvorumClient, Bytes, ReadOptions, CancellationToken)"/>
     /// <param name="type">Source-generated JSON metadata, for trimmed and AOT applications.</param>
+    [OverloadResolutionPriority(1)]
     public static async Task<StoredValue<T>?> GetJsonAsync<T>(
         this KvorumClient client, Bytes key, JsonTypeInfo<T> type, ReadOptions? options = null,
         CancellationToken cancellationToken = default)
@@ -48,7 +49,7 @@ public static class ClientJsonKeys
     /// <exception cref="ArgumentException">The value would not survive a round trip; nothing was written.</exception>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
-    [OverloadResolutionPriority(1)] // A target-typed new() means the options.
+    [OverloadResolutionPriority(2)] // A target-typed new() means the options.
     public static Task<long> PutJsonAsync<T>(
         this KvorumClient client, Bytes key, T value, PutOptions? options = null,
         CancellationToken cancellationToken = default)
@@ -56,6 +57,7 @@ public static class ClientJsonKeys
 
     /// <inheritdoc cref="PutJsonAsync{T}(KvorumClient, Bytes, T, PutOptions, CancellationToken)"/>
     /// <param name="type">Source-generated JSON metadata, for trimmed and AOT applications.</param>
+    [OverloadResolutionPriority(1)]
     public static Task<long> PutJsonAsync<T>(
         this KvorumClient client, Bytes key, T value, JsonTypeInfo<T> type, PutOptions? options = null,
         CancellationToken cancellationToken = default)
