@@ -7,13 +7,13 @@ public sealed class PackageFeed : IAsyncLifetime
 {
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("kvorum-packages-");
 
-    /// <summary>Those that a program can refer to.</summary>
+    /// <summary>Those that a program can refer to. Only the project of a package has a description.</summary>
     public static string[] Ids { get; } =
     [
         .. from folder in Directory.GetDirectories($"{Repository.Root}/src").Order(StringComparer.Ordinal)
            from file in Directory.GetFiles(folder, "*.csproj")
            let project = XDocument.Load(file)
-           where !project.Descendants("IsPackable").Any() && !project.Descendants("PackAsTool").Any()
+           where project.Descendants("Description").Any() && !project.Descendants("PackAsTool").Any()
            select project.Descendants("PackageId").SingleOrDefault()?.Value ?? new DirectoryInfo(folder).Name,
     ];
 
