@@ -34,7 +34,7 @@ internal static class DefaultDirectory
         return string.IsNullOrEmpty(options.DataPath) && !environment.IsDevelopment()
             ? "KvorumOptions.DataPath: expected a persistent directory for this new node, found none. The default "
                 + "lies in the application's folder, which a deployment replaces, so it is only for the Development "
-                + $"environment, and this is {environment.EnvironmentName}."
+                + $"environment, and this is {environment.EnvironmentName}. Set DataPath."
             : null;
     }
 

@@ -134,7 +134,7 @@ public sealed class TxnCommandTests(CommandFixture kvorum)
     [InlineData("{\"then\": [], \"then\": []}", 1, 22, "compare, then, else, each once, found 'then'")]
     [InlineData("{\"then\": [{\"append\": {}}]}", 1, 22, "put, delete, get, found 'append'")]
     [InlineData("{\"then\": [{\"get\": {\"key\": \"\\ud800\"}}]}", 1, 27, "text without unpaired surrogates")]
-    [InlineData("{\"then\": [{\"get\": {\"key\": {\"base64\": \"/x==\"}}}]}", 1, 27, "a string or")]
+    [InlineData("{\"then\": [{\"get\": {\"key\": {\"base64\": \"/x=\"}}}]}", 1, 27, "a string or")]
     [InlineData("{\"then\": []", 1, 12, "JSON")]
     [InlineData("{} {}", 1, 4, "JSON")]
     public void JSON_that_cannot_be_understood_is_named_by_its_place(string json, int line, int column, string expected)
