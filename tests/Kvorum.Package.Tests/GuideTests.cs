@@ -38,6 +38,7 @@ public sealed class GuideTests(PackageFeed feed) : IDisposable
         using var third = _user.Start(shop, "exec out/shop --environment Development --copy 3");
         await Wait.UntilAsync("the start", 2 * Wait.Usual, () => new[] { first, second, third }
             .All(copy => copy.HasExited || copy.Output.Contains("Now listening")));
+        Assert.All([first, second, third], copy => Assert.False(copy.HasExited, $"{copy.Output}\n{copy.Errors}"));
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
 
         // Each request reads and then writes, so without the lock some of them would be lost.
