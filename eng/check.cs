@@ -89,11 +89,12 @@ if (!OperatingSystem.IsLinux())
     return 2;
 }
 
-// With three turns, the turn is independent of what even and odd seeds choose.
-string[] allTurns = ["wine", "chart", "machines"];
+// The groups cost about the same. With three, the choice is independent of what even and odd seeds choose.
+string[][] turnGroups = [["wine", "procedures", "guides"], ["chart"], ["machines", "limits"]];
+string[] allTurns = [.. turnGroups.SelectMany(group => group)];
 var seed = ReadSeed();
 var turns = Environment.GetEnvironmentVariable("KVORUM_TEST_TURNS")?.Split(' ', StringSplitOptions.RemoveEmptyEntries)
-    ?? (isLong || asked.Count > 0 ? allTurns : [.. allTurns.Skip((seed ?? 0) % 3).Take(1)]);
+    ?? (isLong || asked.Count > 0 ? allTurns : turnGroups[(seed ?? 0) % turnGroups.Length]);
 if (seed is null || turns.Except(allTurns).Any())
 {
     Console.Error.WriteLine($"Expected a number from 0 to {int.MaxValue} in KVORUM_TEST_SEED, and any of "

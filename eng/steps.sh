@@ -199,6 +199,8 @@ step_image() {
 
 step_system() {
   campaigns+=(--filter-not-class '*.ComparisonTests')
+  has_turn procedures || campaigns+=('*.ProcedureTests+*' '*.WorkloadTests')
+  has_turn limits || campaigns+=('*.'{FullMemory,IdleClient,PowerCut,Year}Tests)
   run_campaigns Kvorum.System.Tests
 }
 
@@ -210,6 +212,7 @@ step_comparison() {
 step_packages() {
   tune_jit
   campaigns+=(--filter-not-class '*.RehearsalTests')
+  has_turn guides || campaigns+=('*.'{Guide,Version}Tests)
   run_campaigns Kvorum.Package.Tests
 }
 
