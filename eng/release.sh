@@ -23,7 +23,8 @@ check_runtime() {
   local runtime packages
   [[ $version != *-dev* && ${KVORUM_UNPUBLISHED:-} != 1 ]] || return 0
   runtime=$(grep -oP '<RuntimePatch>\K[^<]+' src/Kvorum.Cli/Properties/Native.targets)
-  packages=$(grep -oP 'Include="Microsoft.Extensions.Logging.Abstractions" Version="\K[^"]+' Directory.Packages.props)
+  packages=$(grep -oP 'Include="Microsoft.Extensions.Hosting.WindowsServices" Version="\K[^"]+' \
+    Directory.Packages.props)
   printf '%s\n' "$packages" "$runtime" | sort -CV ||
     fail "expected RuntimePatch $packages or later in src/Kvorum.Cli/Properties/Native.targets, found $runtime." \
       "For a release that you will not publish, set KVORUM_UNPUBLISHED=1."

@@ -18,6 +18,7 @@ public sealed partial class ExampleTests(PackageFeed feed)
     private static readonly string[] NodeUsings =
     [
         "using Kvorum.Client;", "using Kvorum.Node;", "using Kvorum.Server;", "using Kvorum.Testing;",
+        "using Microsoft.AspNetCore.Server.Kestrel.Core;",
     ];
 
     /// <summary>The frameworks that users of the integrations already have.</summary>

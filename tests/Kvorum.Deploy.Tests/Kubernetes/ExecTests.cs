@@ -55,9 +55,10 @@ public sealed partial class ExecTests(ControlPlane plane)
             release[0].Container.ExecAsync(["env", "KVORUM_NEW_PASSWORD=secret", "bash", "-o", "pipefail", "-c", line]);
     });
 
-    /// <summary>The cluster is also younger than ten minutes.</summary>
+    /// <summary>The cluster is also younger than ten minutes, and lacks the audited key and its logs.</summary>
     private static string WithoutPrompts(string line) =>
-        line.Replace("'10m ago'", "2 --yes").Replace("--user alice", "--user alice --password-file <(echo secret)");
+        line.Replace("'10m ago'", "2 --yes").Replace("--user alice", "--user alice --password-file <(echo secret)")
+            .Replace("kvorum history limit", "touch n{1,2,3}.log && kvorum put limit 1 && kvorum history limit");
 
     /// <summary>The concepts come first, because that page counts revisions from the start.</summary>
     private static IEnumerable<string> Commands() =>
